@@ -3,11 +3,11 @@
  */
 import { keySlot } from "../base/crc16.ts";
 import { fieldOf } from "../engine/operations/operation.ts";
-import { operations } from "../engine/operations/table.ts";
+import { operationsByName } from "../engine/operations/table.ts";
 import { tryOrUndefined } from "../base/or-undefined.ts";
 import { findElement, readDocument, readField } from "../bson/read.ts";
 import { bsonTypes } from "../bson/types.ts";
-import type { LocateTarget } from "../engine/parts/shard-locations.ts";
+import type { ShardLookupTarget } from "../engine/parts/shard-locations.ts";
 import { shardKeyOf, shardOfSlot } from "../models/documents/placement.ts";
 import type { BucketShardLayout } from "../models/documents/placement.ts";
 import type { ShardKey } from "../mql/divided/shard-key.ts";
@@ -22,7 +22,7 @@ const filterName = Buffer.from("filter");
  * The data that a call accesses: a topic, bucket or ordered map, or the hash slot of a key. The
  * target of a bucket call includes the call's arguments as BSON.
  */
-export type CallTarget = readonly [...LocateTarget, args?: Uint8Array | undefined] | number;
+export type CallTarget = readonly [...ShardLookupTarget, args?: Uint8Array | undefined] | number;
 
 /** Returns the target of a DataService.Call request, or undefined if no single shard owns it. */
 export function targetOfCall(request: DataRequest): CallTarget | undefined {
@@ -36,7 +36,7 @@ export function targetOfCall(request: DataRequest): CallTarget | undefined {
   if (operation.startsWith("bucket.")) {
     return ["bucket", namespace, first?.text ?? "", second?.bytes];
   }
-  const reach = fieldOf(operations.get(operation), "reach");
+  const reach = fieldOf(operationsByName.get(operation), "reach");
   if (reach !== "key" && reach !== "keys") return undefined;
   return keySlot(first?.bytes ?? Buffer.from(first?.text ?? ""));
 }

@@ -4,7 +4,7 @@
  */
 import { Client, Metadata } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
-import type { LocateTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
+import type { ShardLookupTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -144,7 +144,7 @@ function lastFault({ channel, clock }: ClientConnection): Promise<string> {
 }
 
 function locatorOver(channel: ServerChannel, metadata: Metadata) {
-  return async (wanted: readonly LocateTarget[], signal: AbortSignal) => {
+  return async (wanted: readonly ShardLookupTarget[], signal: AbortSignal) => {
     const { client } = channel;
     const method = findRpcMethod("DataService", "Locate");
     const request = { arguments: wanted.map(encodeData) };

@@ -4,22 +4,22 @@
  * await each operation.
  */
 import type { AsyncTransact } from "../engine/library/async-transaction.ts";
-import { asyncTransact } from "../engine/library/async-transaction.ts";
+import { createAsyncTransact } from "../engine/library/async-transaction.ts";
 import { closeTimeoutMs } from "../engine/library/close-options.ts";
 import {
   checkShape,
-  fields,
+  objectWithFields,
   flag,
   number,
   object,
   optional,
   text,
 } from "../engine/common/shape.ts";
-import { checkedMembers } from "../engine/library/checked-database.ts";
+import { withDatabaseArgumentChecks } from "../engine/library/checked-database.ts";
 import type { CloseOptions, CoreNamespace, Database } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { createBucketApi } from "../engine/documents/library/bucket.ts";
-import { MachineClock } from "../engine/library/database-clock.ts";
+import { SystemDatabaseClock } from "../engine/library/database-clock.ts";
 import type { EventsApi, SubscribeOptions } from "../engine/events/events-api.ts";
 import { Worker } from "../engine/events/worker.ts";
 import { createSeriesApi } from "../engine/series/statements/series-api.ts";
@@ -74,7 +74,7 @@ export interface ConnectOptions extends Credentials {
   readonly clock?: Clock;
 }
 
-const connectOptions = fields<ConnectOptions>({
+const connectOptions = objectWithFields<ConnectOptions>({
   timeoutMs: optional(number),
   retryMs: optional(number),
   direct: optional(flag),
@@ -178,7 +178,7 @@ class Consumers {
 
 function transactOver(calls: RemoteCalls, consumers: Consumers, clock: Clock): AsyncTransact {
   const onAnswered = (deliveryIds: readonly string[]): void => consumers.markSettled(deliveryIds);
-  return asyncTransact(() => {
+  return createAsyncTransact(() => {
     let stream: RemoteTransactionStream | undefined;
     const connected = async (): Promise<RemoteTransactionStream> => {
       if (stream === undefined || stream.isLost) {
@@ -231,8 +231,8 @@ export async function connect(
     calls.close();
     throw error;
   }
-  const members = checkedMembers({
-    clock: new MachineClock(clock),
+  const members = withDatabaseArgumentChecks({
+    clock: new SystemDatabaseClock(clock),
     events: eventsOver(calls),
     keys: remoteNamespace(calls, homeNamespace, remoteWaits(calls, clock)).keys,
     namespaces: remoteNamespaces(calls),

@@ -14,7 +14,7 @@ import type {
   Page,
   SeekPosition,
 } from "../engine/events/events-api.ts";
-import { plainEventOperations } from "../engine/operations/event-operations.ts";
+import { plainDataEventOperations } from "../engine/operations/event-operations.ts";
 import { checkGroupLimits } from "../models/events/groups/group-limits.ts";
 import {
   groupInfoFromMessage,
@@ -261,7 +261,7 @@ const rows: Rows = {
 /** Creates a function for each event operation that runs the operation on the server. */
 export function eventCalls(calls: RemoteCalls, rpcs: Rows = rows): EventCalls {
   const place = { calls, namespace: calls.namespace };
-  const functions = Object.entries(plainEventOperations).map(([name, operation]) => {
+  const functions = Object.entries(plainDataEventOperations).map(([name, operation]) => {
     const row: Row<never, unknown> | undefined = rpcs[name as keyof Rows];
     if (row !== undefined) return [name, callOf(calls, row)] as const;
     const run = remoteCall(`events.${name}`, operation);

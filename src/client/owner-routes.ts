@@ -10,8 +10,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Client } from "@grpc/grpc-js";
 import { asBuffer } from "../base/as-buffer.ts";
 import { SlotMap } from "../cluster/slot-map.ts";
-import { LOCATE_TARGETS_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
-import type { LocateTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
+import { SHARD_LOOKUP_TARGETS_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
+import type { ShardLookupTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import { hashedKeyPattern } from "../models/documents/placement.ts";
 import type { BucketShardLayout } from "../models/documents/placement.ts";
@@ -33,7 +33,10 @@ const SWITCH_MS_MAX = 1_000;
 export interface OwnerRoutesParts extends OwnerConnectionsParts {
   /** Returns the main connection, which carries all calls without a direct route. */
   readonly home: () => Client;
-  locate(wanted: readonly LocateTarget[], signal: AbortSignal): Promise<ShardLocations | undefined>;
+  locate(
+    wanted: readonly ShardLookupTarget[],
+    signal: AbortSignal,
+  ): Promise<ShardLocations | undefined>;
 }
 
 interface RoutingTable {
@@ -57,7 +60,7 @@ export class OwnerRoutes {
   readonly #parts: OwnerRoutesParts;
   readonly #connections: OwnerConnections;
   readonly #closing = new AbortController();
-  readonly #wanted = new Map<string, LocateTarget>();
+  readonly #wanted = new Map<string, ShardLookupTarget>();
   #usesKeys = false;
   #table: RoutingTable | undefined;
   /** The number of calls since the last refresh. */
@@ -103,10 +106,10 @@ export class OwnerRoutes {
       this.#usesKeys = true;
       return this.#table?.slots.ownerOf(target);
     }
-    const located: LocateTarget = [target[0], target[1], target[2]];
+    const located: ShardLookupTarget = [target[0], target[1], target[2]];
     const name = nameOf(located);
     const args = target[3];
-    if (this.#wanted.size < LOCATE_TARGETS_MAX) this.#wanted.set(name, located);
+    if (this.#wanted.size < SHARD_LOOKUP_TARGETS_MAX) this.#wanted.set(name, located);
     const layout = this.#table?.layouts.get(name);
     return (layout && args && shardOfCall(layout, asBuffer(args))) ?? this.#table?.owners.get(name);
   }
@@ -128,7 +131,7 @@ export class OwnerRoutes {
     const wanted = [...this.#wanted.values()];
     // When the map of names to locate is full, clear it, so that it refills with the names in use
     // now.
-    if (wanted.length === LOCATE_TARGETS_MAX) this.#wanted.clear();
+    if (wanted.length === SHARD_LOOKUP_TARGETS_MAX) this.#wanted.clear();
     const located = await this.#parts.locate(wanted, this.#closing.signal);
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
     const home = this.#parts.home();
@@ -175,7 +178,7 @@ export class OwnerRoutes {
   }
 }
 
-function nameOf([kind, namespace, name]: LocateTarget): string {
+function nameOf([kind, namespace, name]: ShardLookupTarget): string {
   return `${kind} ${namespace} ${name}`;
 }
 

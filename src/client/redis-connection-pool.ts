@@ -9,7 +9,7 @@
  * the next server.
  */
 import type { Clock } from "../ports/clock.ts";
-import { TransactionSlots } from "../engine/library/transaction-slots.ts";
+import { TransactionLimiter } from "../engine/library/transaction-slots.ts";
 import { isClientActive, RedisConnection } from "./redis-connection.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
 import type { ConnectionProvider } from "../engine/library/run-transaction.ts";
@@ -21,7 +21,7 @@ export class RedisConnectionPool<Client extends RedisClient> {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #idle: RedisConnection<Client>[] = [];
-  readonly slots = new TransactionSlots(REDIS_TRANSACTIONS_MAX);
+  readonly slots = new TransactionLimiter(REDIS_TRANSACTIONS_MAX);
   /**
    * The number of failovers so far. Modulo the number of addresses, it selects the current address.
    */

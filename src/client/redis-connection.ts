@@ -8,7 +8,7 @@
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
-import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
+import { TransactionCallTracker } from "../engine/library/awaited-calls.ts";
 import { isNotLeaderReply } from "../engine/library/run-transaction.ts";
 import type {
   TransactionAttempt,
@@ -204,7 +204,7 @@ export class RedisConnection<
  * it would run outside the transaction or in the next transaction.
  */
 export function lendClient<Client extends RedisClient>(client: Client): TransactionAttempt<Client> {
-  const operations = new AwaitedCalls();
+  const operations = new TransactionCallTracker();
   let isOver = false;
   const lent = new Proxy(client, {
     get(target, name) {

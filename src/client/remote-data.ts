@@ -4,15 +4,15 @@
  * engine/operations/key-operations.ts.
  */
 import { keyToBytes } from "../base/key.ts";
-import { withWaiting } from "../engine/keys/key-waits.ts";
-import type { KeyWaits, WaitingTarget } from "../engine/keys/key-waits.ts";
+import { withBlockingRetry } from "../engine/keys/key-waits.ts";
+import type { KeyWaitProvider, BlockingCallTarget } from "../engine/keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../engine/keys/keys-api.ts";
 import type { NamespacesApi } from "../engine/keys/namespaces-api.ts";
 import type { Namespace } from "../engine/library/database-api.ts";
 import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import {
   keyOperations,
-  mapOperations,
+  orderedMapOperations,
   namespaceOperations,
 } from "../engine/operations/key-operations.ts";
 import { implementOperations } from "../engine/operations/operation.ts";
@@ -39,7 +39,7 @@ type Calls = Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>;
  */
 export const homeNamespace = "";
 
-export interface RemoteScope extends WaitingTarget {
+export interface RemoteScope extends BlockingCallTarget {
   readonly calls: Calls;
 }
 
@@ -47,15 +47,15 @@ export interface RemoteScope extends WaitingTarget {
 export function remoteNamespace(
   calls: Calls,
   name: string,
-  waits?: KeyWaits,
+  waits?: KeyWaitProvider,
 ): Pick<Namespace, "name" | "keys" | "zmap"> {
   const place = { calls, namespace: name, waits };
   return { name, keys: remoteKeys(place), zmap: remoteZMap(place) };
 }
 
 /** Implements blocking waits for keys. A wait changes nothing, so it is retried like a read. */
-export function remoteWaits(calls: RemoteCalls, clock: Clock): KeyWaits {
-  const until: KeyWaits["until"] = async (awaited) => {
+export function remoteWaits(calls: RemoteCalls, clock: Clock): KeyWaitProvider {
+  const until: KeyWaitProvider["until"] = async (awaited) => {
     const { namespace, operation, key, timeoutMs } = awaited;
     const args = [keyToBytes(key), { waitMs: timeoutMs }].map(encodeData);
     const request = { operation: `keys.${operation}`, namespace, arguments: args };
@@ -102,19 +102,22 @@ async function call(
 const remoteKeys = implementOperations<KeysApi, RemoteScope>(keyOperations, (name, operation) => {
   if (name === "scan") return (place, [options = {}]) => scan(place, options as KeyScanOptions);
   const run = remoteCall(`keys.${name}`, operation);
-  if (name !== "set") return withWaiting(name, run);
+  if (name !== "set") return withBlockingRetry(name, run);
   // Undefined fields are not sent, so restore `old`, which the embedded database always returns.
   return async (place, args) => ({ old: undefined, ...((await run(place, args)) as object) });
 });
 
-const remoteZMap = implementOperations<ZMapApi, RemoteScope>(mapOperations, (name, operation) => {
-  if (name !== "watch") return remoteCall(`zmap.${name}`, operation);
-  return async ({ calls, namespace }, args) => {
-    const [key, { signal } = {}] = args as Parameters<ZMapApi["watch"]>;
-    const bytes = typeof key === "string" ? Buffer.from(key) : key;
-    await watchMap(calls, { namespace, key: bytes }, signal);
-  };
-});
+const remoteZMap = implementOperations<ZMapApi, RemoteScope>(
+  orderedMapOperations,
+  (name, operation) => {
+    if (name !== "watch") return remoteCall(`zmap.${name}`, operation);
+    return async ({ calls, namespace }, args) => {
+      const [key, { signal } = {}] = args as Parameters<ZMapApi["watch"]>;
+      const bytes = typeof key === "string" ? Buffer.from(key) : key;
+      await watchMap(calls, { namespace, key: bytes }, signal);
+    };
+  },
+);
 
 const remoteTree = implementOperations<NamespacesApi, RemoteScope>(
   namespaceOperations,

@@ -10,8 +10,11 @@ import { stringifyIfNumber, stringifyNumberValues } from "../base/number-text.ts
 import { checkBatchEventCount } from "../engine/events/batch-parts.ts";
 import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
-import type { TransactionData } from "../engine/library/async-transaction.ts";
-import { checkedTransaction, transactionEndedError } from "../engine/library/async-transaction.ts";
+import type { UncheckedTransactionApi } from "../engine/library/async-transaction.ts";
+import {
+  createCheckedTransaction,
+  transactionEndedError,
+} from "../engine/library/async-transaction.ts";
 import type { Clock } from "../ports/clock.ts";
 import { wallTime } from "../ports/machine-time.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
@@ -25,7 +28,7 @@ import type { RemoteCalls } from "./remote-calls.ts";
 import { documentsInTransaction } from "./remote-documents.ts";
 import { homeNamespace, remoteNamespace } from "./remote-data.ts";
 import { isNotLeaderError } from "./retries.ts";
-import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
+import { TransactionCallTracker } from "../engine/library/awaited-calls.ts";
 import type {
   CoreTransaction,
   RemoteTransactionEvents,
@@ -69,7 +72,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   }
 
   lend(): TransactionAttempt<CoreTransaction> {
-    const operations = new AwaitedCalls();
+    const operations = new TransactionCallTracker();
     const answered: string[] = [];
     let isOver = false;
     const ask: SendRequest = async (request) => {
@@ -77,7 +80,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
       throw transactionEndedError(request.operation);
     };
     return {
-      lent: checkedTransaction(dataOver(ask, answered, this.#clock.now()), operations),
+      lent: createCheckedTransaction(dataOver(ask, answered, this.#clock.now()), operations),
       allDone: () => operations.allDone(),
       end: () => void (isOver = true),
       onCommitted: () => this.#onAnswered(answered),
@@ -157,7 +160,7 @@ function requestOf(operation: string, args: readonly DataValue[] = [], namespace
  * Builds a transaction's operations, which send their requests through `ask`. The ids of acked or
  * nacked deliveries are appended to `answered`.
  */
-function dataOver(ask: SendRequest, answered: string[], now: number): TransactionData {
+function dataOver(ask: SendRequest, answered: string[], now: number): UncheckedTransactionApi {
   const calls = {
     call: async <Answer>(_service: string, _name: string, request: object = {}) => {
       return (await ask(request as Request)) as Answer;

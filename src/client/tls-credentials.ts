@@ -6,11 +6,11 @@ import type { SecureContext } from "node:tls";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { bytes, fields, optional, nonEmptyText } from "../engine/common/shape.ts";
+import { bytes, objectWithFields, optional, nonEmptyText } from "../engine/common/shape.ts";
 import type { Shape } from "../engine/common/shape.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 
-const connectTls = fields<ConnectTls>({
+const connectTls = objectWithFields<ConnectTls>({
   ca: optional(bytes),
   cert: optional(bytes),
   key: optional(bytes),

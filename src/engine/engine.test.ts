@@ -7,20 +7,20 @@ import { MemoryLog } from "../log/memory/memory-log.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
-import type { EngineParts } from "./engine.ts";
+import type { EngineDependencies } from "./engine.ts";
 import { Engine } from "./engine.ts";
-import { engineSettings } from "./common/settings.ts";
+import { resolveEngineSettings } from "./common/settings.ts";
 
-function newParts(settings: Parameters<typeof engineSettings>[0] = {}) {
+function newParts(settings: Parameters<typeof resolveEngineSettings>[0] = {}) {
   const told: string[] = [];
   const log = new MemoryLog();
   const clock = new SimulatedClock();
-  const parts: EngineParts = {
+  const parts: EngineDependencies = {
     log,
     clock,
     base: openMemoryTree(),
     random: new SeededRandom(1),
-    settings: engineSettings(settings),
+    settings: resolveEngineSettings(settings),
     metrics: {
       count: (counter, by = 1) => told.push(`${counter} ${by}`),
       observe: (timing) => told.push(timing),

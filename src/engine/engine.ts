@@ -19,7 +19,7 @@ import type { SeriesApiKeys } from "./series/access/series-keys.ts";
 import type { SeriesUsers } from "./series/access/series-users.ts";
 import type { Users } from "./auth/users.ts";
 import type { AdminService } from "./admin/admin-service.ts";
-import type { EngineParts, FollowerEngineParts } from "./parts/engine-parts.ts";
+import type { EngineDependencies, FollowerEngineDependencies } from "./parts/engine-parts.ts";
 import type { DocumentBindings } from "./documents/bindings/document-bindings.ts";
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
@@ -29,21 +29,21 @@ import { closeTimeoutMs } from "./library/close-options.ts";
 import type {
   CloseOptions,
   CoreNamespace,
-  CoreScope,
+  CoreTransactionScope,
   DatabaseClock,
 } from "./library/database-api.ts";
 import type { EventsScope } from "./events/events-scope-api.ts";
-import { MachineClock } from "./library/database-clock.ts";
+import { SystemDatabaseClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
 import { encodeAndCheckEvent, createEventsScope } from "./events/events-scope.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
-import { localKeyWaits, namespaceKeys } from "./library/namespace-keys.ts";
+import { createLocalKeyWaitProvider, createNamespaceKeysApi } from "./library/namespace-keys.ts";
 import type { KeysApi } from "./keys/keys-api.ts";
 import type { KeyspaceEvents } from "./keys/keyspace-events.ts";
 import type { NamespacesService } from "./keys/namespaces-service.ts";
 import type { PubSub } from "./keys/pubsub.ts";
 import { globalNamespace } from "./common/session-namespace.ts";
-import type { Scripts } from "./scripts/scripts.ts";
+import type { LuaScripts } from "./scripts/scripts.ts";
 import type { Session } from "./sessions/session.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
 import { localSeriesSource } from "./series/statements/local-series.ts";
@@ -56,17 +56,17 @@ import type { EngineSettings } from "./common/settings.ts";
 import type { NamespacesApi } from "./keys/namespaces-api.ts";
 import type { SyncTransactionRunner } from "./library/transact.ts";
 import type { ZMapApi } from "./keys/zmap-api.ts";
-import { namespaceZMap } from "./library/namespace-zmap.ts";
+import { createNamespaceZMapApi } from "./library/namespace-zmap.ts";
 import type { MonitorService } from "./monitor/monitors.ts";
-import type { Limits } from "./limits/limits.ts";
+import type { LimitEnforcer } from "./limits/limits.ts";
 import type { Webhooks } from "./webhooks/webhooks.ts";
 import { shardStatistics } from "./parts/shard-statistics.ts";
 import type { OtherShards } from "./parts/other-shards.ts";
 import { EngineServices } from "./parts/engine-services.ts";
-import { followShard, startShard } from "./parts/start-shard.ts";
-import type { RunningParts } from "./parts/start-shard.ts";
+import { openFollowerShard, startShard } from "./parts/start-shard.ts";
+import type { StartedShard } from "./parts/start-shard.ts";
 
-export type { EngineParts, FollowerEngineParts } from "./parts/engine-parts.ts";
+export type { EngineDependencies, FollowerEngineDependencies } from "./parts/engine-parts.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
 export type RefreshScope = "keys" | "logins" | "all";
@@ -76,7 +76,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly admin: AdminService;
   /** The user accounts and their permissions. */
   readonly users: Users;
-  readonly scripts: Scripts;
+  readonly scripts: LuaScripts;
   readonly pubsub: PubSub;
   /** Publishes notifications when the keys model reports a change. */
   readonly keyspaceEvents: KeyspaceEvents;
@@ -99,7 +99,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   /** Posts the events of webhook groups to their URLs, once a server has started it. */
   readonly webhooks: Webhooks;
   /** Enforces the rate limits and quotas of users, API keys, namespaces and databases. */
-  readonly limits: Limits;
+  readonly limits: LimitEnforcer;
   commandItemsMax: number;
   /** Routes calls to other shards. It is set only while this engine is one of several shards. */
   shards: OtherShards | undefined;
@@ -111,19 +111,19 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly #services: EngineServices;
   readonly #transactor: SyncTransactionRunner;
   readonly #transactions: RunningTransactions;
-  readonly #parts: EngineParts;
+  readonly #parts: EngineDependencies;
   readonly #shard: Shard;
   readonly #model: EventsModel;
   /** The keys API of the global namespace, cached because every call asks for it. */
   #globalKeys: KeysApi | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor(parts: EngineParts, running: RunningParts) {
+  private constructor(parts: EngineDependencies, running: StartedShard) {
     this.#parts = parts;
     this.#shard = running.shard;
     this.#model = running.model;
     this.commandItemsMax = parts.settings.commandItemsMax;
-    this.clock = new MachineClock(parts.clock);
+    this.clock = new SystemDatabaseClock(parts.clock);
     this.#transactions = new RunningTransactions(parts.clock, this);
     const services = new EngineServices(parts, running, this);
     this.#services = services;
@@ -150,13 +150,13 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /** Opens the shard and everything built on it. If that fails, `parts` are closed. */
-  static start(parts: EngineParts): Promise<Engine> {
+  static start(parts: EngineDependencies): Promise<Engine> {
     return startShard(parts, (running) => new Engine(parts, running));
   }
 
   /** Opens a follower's data read-only. Call refresh() to see records replicated since. */
-  static follow(given: FollowerEngineParts): Engine {
-    const { parts, running } = followShard(given);
+  static follow(given: FollowerEngineDependencies): Engine {
+    const { parts, running } = openFollowerShard(given);
     return new Engine(parts, running);
   }
 
@@ -273,7 +273,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.#transactor.checkOutside();
     const { keysShard: shard, namespaces, zmapWatches: watches } = this.#services;
     const own = { shard, namespaces, watches, namespace: name };
-    return this.shards?.zmapOf(name) ?? namespaceZMap(own);
+    return this.shards?.zmapOf(name) ?? createNamespaceZMapApi(own);
   }
 
   /** Returns the event operations bound to a running transaction. */
@@ -335,7 +335,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.#shard.cause?.message;
   }
 
-  transact<T>(operation: (tx: CoreScope) => T): Promise<T> {
+  transact<T>(operation: (tx: CoreTransactionScope) => T): Promise<T> {
     this.#transactor.checkOutside();
     const { responses } = this.#model;
     return this.#transactor.run((scope) => responses.strictly(() => operation(scope)));
@@ -367,7 +367,11 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.#transactor.checkOutside();
     if (this.shards !== undefined) return this.shards.keysOf(namespace);
     const parts = this.#services.keyParts;
-    return namespaceKeys({ namespace, waits: localKeyWaits(this.#shard, parts), ...parts });
+    return createNamespaceKeysApi({
+      namespace,
+      waits: createLocalKeyWaitProvider(this.#shard, parts),
+      ...parts,
+    });
   }
 
   async stats(): Promise<EngineStats> {

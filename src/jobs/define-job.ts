@@ -1,12 +1,12 @@
 /** Implements defineJob(), which declares a job type that producers and workers share. */
 import { invalidArgument } from "../base/invalid-argument.ts";
-import { checkShape, fields, optional, nonEmptyText } from "../engine/common/shape.ts";
+import { checkShape, objectWithFields, optional, nonEmptyText } from "../engine/common/shape.ts";
 import type { Job, JobOptions } from "../engine/library/jobs-api.ts";
 import { retryPolicy } from "../engine/operations/event-arguments.ts";
 import { checkTopicName } from "../models/events/topics/catalog.ts";
 import { callOptionsShape, schemaShape } from "./job-arguments.ts";
 
-const jobOptions = fields<JobOptions<unknown>>({
+const jobOptions = objectWithFields<JobOptions<unknown>>({
   schema: schemaShape,
   retry: optional(retryPolicy),
   deadLetterTopic: optional(nonEmptyText),

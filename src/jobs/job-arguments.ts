@@ -2,18 +2,18 @@
 import { types } from "node:util";
 import type { Shape } from "../engine/common/shape.ts";
 import {
-  fields,
-  func,
+  objectWithFields,
+  functionShape,
   number,
   optional,
   recordOf,
-  signal,
+  abortSignalShape,
   text,
   textOrNumber,
 } from "../engine/common/shape.ts";
 import type { AddOptions, BatchOptions, CallOptions } from "../engine/library/jobs-api.ts";
 import {
-  onBatchFailure,
+  batchFailureMode,
   replaceOptions,
   retryPolicy,
 } from "../engine/operations/event-arguments.ts";
@@ -32,7 +32,8 @@ export const workflowShape = definedBy("defineWorkflow()", "run");
 export const schemaShape = optional({
   expected: "a Standard Schema, such as one of Zod",
   // A schema is not always a plain object: ArkType's schemas are functions.
-  accepts: (given) => func.accepts(fieldOf(Reflect.get(Object(given), "~standard"), "validate")),
+  accepts: (given) =>
+    functionShape.accepts(fieldOf(Reflect.get(Object(given), "~standard"), "validate")),
 });
 
 const callFields = {
@@ -47,18 +48,20 @@ const callFields = {
   retry: optional(retryPolicy),
 };
 
-export const callOptionsShape = fields<CallOptions>(callFields);
-export const addOptionsShape = fields<AddOptions>({ ...callFields, ...replaceOptions });
+export const callOptionsShape = objectWithFields<CallOptions>(callFields);
+export const addOptionsShape = objectWithFields<AddOptions>({ ...callFields, ...replaceOptions });
 
 export const jobCallShape: Shape = {
   expected: "the result of job.call()",
   accepts: (given) => jobShape.accepts(fieldOf(given, "job")),
 };
 
-export const batchOptionsShape = fields<BatchOptions<unknown>>({
+export const batchOptionsShape = objectWithFields<BatchOptions<unknown>>({
   // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
   then: jobCallShape,
-  onFailure: onBatchFailure,
+  onFailure: batchFailureMode,
 });
 
-export const waitOptionsShape = fields<{ signal: AbortSignal }>({ signal: optional(signal) });
+export const waitOptionsShape = objectWithFields<{ signal: AbortSignal }>({
+  signal: optional(abortSignalShape),
+});

@@ -5,17 +5,20 @@ import type {
   CoreTransaction,
   RemoteTransaction,
 } from "../engine/library/async-transaction-api.ts";
-import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
-import { checkedMembers, checkedTransact } from "../engine/library/checked-database.ts";
+import { TransactionCallTracker } from "../engine/library/awaited-calls.ts";
+import {
+  withDatabaseArgumentChecks,
+  createCheckedTransact,
+} from "../engine/library/checked-database.ts";
 import type {
   CloseOptions,
-  CoreScope,
+  CoreTransactionScope,
   Database,
   DatabaseClock,
   TransactionScope,
 } from "../engine/library/database-api.ts";
 import type { TransactVariants } from "../engine/library/either-transact.ts";
-import { syncOrAsyncTransact } from "../engine/library/either-transact.ts";
+import { createTransactDispatcher } from "../engine/library/either-transact.ts";
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-slots.ts";
 import { addBatch, addJob } from "./add-job.ts";
@@ -31,12 +34,15 @@ const INTERNAL_TRANSACTION_TRIES = 1000;
 
 /** Builds the database object that open() returns. */
 export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
-  return forwardMissingMembers(engine, withJobs(checkedMembers(engine), checkedTransact(engine)));
+  return forwardMissingMembers(
+    engine,
+    withJobs(withDatabaseArgumentChecks(engine), createCheckedTransact(engine)),
+  );
 }
 
 export function withJobs(
   db: DatabaseMembers,
-  core: TransactVariants<CoreScope, CoreTransaction>,
+  core: TransactVariants<CoreTransactionScope, CoreTransaction>,
 ): Database {
   const { clock, namespace: coreNamespace, close: closeCore } = db;
   const onClosing = new Set<() => void>();
@@ -72,7 +78,7 @@ export function withJobs(
   };
   return Object.assign(db as Omit<DatabaseMembers, "namespace">, apisOf(storeOf()), {
     namespace: (name: string) => Object.assign(coreNamespace(name), apisOf(storeOf(name))),
-    transact: syncOrAsyncTransact(forms),
+    transact: createTransactDispatcher(forms),
     close,
     [Symbol.asyncDispose]: close,
   });
@@ -81,7 +87,7 @@ export function withJobs(
 type StoreOf = (namespace?: string) => JobStore;
 
 function transactWithJobs(
-  { sync, async }: TransactVariants<CoreScope, CoreTransaction>,
+  { sync, async }: TransactVariants<CoreTransactionScope, CoreTransaction>,
   storeOf: StoreOf,
 ): TransactVariants {
   return {
@@ -90,7 +96,7 @@ function transactWithJobs(
       return async(async (tx) => {
         // Track the job and workflow calls, because each makes several database calls that must all
         // finish before the commit.
-        const calls = new AwaitedCalls();
+        const calls = new TransactionCallTracker();
         const result = await operation(extend(tx, storeOf, calls) as RemoteTransaction);
         await calls.allDone();
         return result;
@@ -102,7 +108,11 @@ function transactWithJobs(
 /**
  * Adds the job and workflow functions to a transaction. They return promises if `calls` is given.
  */
-function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: AwaitedCalls): unknown {
+function extend(
+  tx: CoreTransactionScope | CoreTransaction,
+  storeOf: StoreOf,
+  calls?: TransactionCallTracker,
+): unknown {
   const bind = <Args extends unknown[]>(
     name: string,
     namespace: string | undefined,
@@ -137,7 +147,7 @@ function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: Await
 }
 
 function writerOf(
-  tx: CoreScope | CoreTransaction,
+  tx: CoreTransactionScope | CoreTransaction,
   place: { clock: DatabaseClock; namespace: string | undefined; isSync: boolean },
 ): JobTransaction {
   const { clock, namespace, isSync } = place;

@@ -9,7 +9,7 @@
 import { CronosError } from "../base/errors.ts";
 import { keepsAllPermissions } from "../engine/auth/lost-permissions.ts";
 import type { UserChange, Users } from "../engine/auth/users.ts";
-import type { Limits } from "../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import { ClientPause } from "./client-pause.ts";
@@ -117,7 +117,11 @@ export class Clients {
   #idStep = 1;
 
   /** If `users` and `limits` are given, the clients are notified of changes to them. */
-  constructor(clock: Clock, users?: Pick<Users, "onChange">, limits?: Pick<Limits, "onChange">) {
+  constructor(
+    clock: Clock,
+    users?: Pick<Users, "onChange">,
+    limits?: Pick<LimitEnforcer, "onChange">,
+  ) {
     this.pause = new ClientPause(clock);
     this.slowLog = new SlowLog(clock);
     this.monitors = new Monitors(clock);

@@ -11,7 +11,7 @@ import { HANDOVER_GRACE_MS, leaderWaitMs } from "../cluster/deadlines.ts";
 import { findShardMissingOnNode, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open/open-node.ts";
-import type { OpenNode, OpenNodeOptions } from "../engine/open/open-node.ts";
+import type { RunningClusterNode, OpenNodeOptions } from "../engine/open/open-node.ts";
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import { processesNeeded } from "../sharding/placement/plan.ts";
 import { clusterJoinOptions } from "./cluster-join-options.ts";
@@ -52,7 +52,7 @@ export interface ClusterServerOptions {
 export interface NodeShardHooks {
   readonly sharedPort: JoinedShards["sharedPort"];
   /** Connects the engine to the other shards when this node becomes the leader. */
-  join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
+  join(engine: Engine, context: ListenContext, node: RunningClusterNode): Promise<JoinedShards>;
   /** Called when this node becomes a follower. Returns a function that stops following. */
   follow(engine: Engine, announced: () => ReplicaAssignment | undefined): () => void;
   readonly serveCopy: ServeReplica;
@@ -62,9 +62,9 @@ export class ClusterServer {
   readonly #options: ClusterServerOptions;
   readonly #ports: NodePorts;
   readonly #routes: LeaderRoutes;
-  readonly #node: Promise<OpenNode>;
+  readonly #node: Promise<RunningClusterNode>;
   readonly #backups: ServerBackups;
-  #opened: OpenNode | undefined;
+  #opened: RunningClusterNode | undefined;
   /** The engine that was opened most recently. */
   #engine: Engine | undefined;
   /** The number of shards, as last read from the local copy of the database. */
@@ -167,7 +167,7 @@ export class ClusterServer {
     return { ...view, nodes };
   };
 
-  #open(): Promise<OpenNode> {
+  #open(): Promise<RunningClusterNode> {
     const {
       config,
       cluster,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leaderWaitMs } from "../cluster/deadlines.ts";
-import type { OpenNode } from "../engine/open/open-node.ts";
+import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { standaloneClusterView } from "../protocols/http/route.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
@@ -13,7 +13,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   const own = { refusal: undefined as string | undefined };
   const routes = new LeaderRoutes({
     clock,
-    node: Promise.resolve(node as unknown as OpenNode),
+    node: Promise.resolve(node as unknown as RunningClusterNode),
     cluster: () => standaloneClusterView,
     waitMs: leaderWaitMs(),
     refusal: () => own.refusal,

@@ -6,7 +6,7 @@
 import { CronosError } from "../base/errors.ts";
 import { leaderOf } from "../cluster/cluster-view.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import type { OpenNode } from "../engine/open/open-node.ts";
+import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { ConnectionEnds, LeaderRoute } from "../protocols/leader-route.ts";
@@ -17,7 +17,7 @@ const POLL_MS = 50;
 
 export interface LeaderRoutesOptions {
   readonly clock: Clock;
-  readonly node: Promise<OpenNode>;
+  readonly node: Promise<RunningClusterNode>;
   readonly cluster: () => ClusterView;
   /** How long a connection waits for a leader. */
   readonly waitMs: number;
@@ -27,7 +27,7 @@ export interface LeaderRoutesOptions {
 
 export class LeaderRoutes {
   readonly #clock: Clock;
-  readonly #node: Promise<OpenNode>;
+  readonly #node: Promise<RunningClusterNode>;
   readonly #cluster: () => ClusterView;
   readonly #waitMs: number;
   readonly #refusal: () => string | undefined;
@@ -79,7 +79,7 @@ export class LeaderRoutes {
   }
 
   /** Polls for leader changes, and closes the connections that were proxied to a former leader. */
-  #watch(node: OpenNode): void {
+  #watch(node: RunningClusterNode): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
     this.#clock.after(POLL_MS, () => {

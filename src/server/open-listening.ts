@@ -7,10 +7,10 @@ import { must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { invalidArgument } from "../base/invalid-argument.ts";
 import type { EngineMetrics } from "../engine/common/metrics.ts";
-import { engineSettings } from "../engine/common/settings.ts";
+import { resolveEngineSettings } from "../engine/common/settings.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ListenAddresses } from "../engine/open/listen-options.ts";
-import { reportersOf } from "../engine/open/open.ts";
+import { resolveMetricsAndWarn } from "../engine/open/open.ts";
 import type { OpenOptions } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { untraced } from "../ports/tracing.ts";
@@ -31,9 +31,9 @@ export interface ListeningEngine {
 
 export async function openListening(path: string, options: OpenOptions): Promise<ListeningEngine> {
   checkClock(path, options);
-  const settings = engineSettings(options.settings);
+  const settings = resolveEngineSettings(options.settings);
   const config = { ...listenConfig(must(options.listen)), dataDir: path, engine: settings };
-  const { metrics, warn } = reportersOf(options);
+  const { metrics, warn } = resolveMetricsAndWarn(options);
   let opened: Engine | undefined;
   const parts: ServerParts = {
     clock: new RealClock(),

@@ -8,9 +8,9 @@
  * that.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import type { AccessState } from "../engine/auth/access.ts";
+import type { StoredUserState } from "../engine/auth/access.ts";
 import { unrestrictedUserState } from "../engine/auth/access.ts";
-import { adminRequest } from "../engine/auth/admin-request.ts";
+import { adminAccessRequest } from "../engine/auth/admin-request.ts";
 import { toBinaryString } from "../engine/auth/binary.ts";
 import { passwordsDiffer } from "../engine/auth/logins.ts";
 import { isSeriesOnlyUser } from "../engine/series/access/series-users.ts";
@@ -26,7 +26,7 @@ export interface PasswordProtection {
   changePassword(password: string): void;
 }
 
-const changeUsers = adminRequest("acl|setuser");
+const changeUsers = adminAccessRequest("acl|setuser");
 
 /**
  * Applies the settings to the users. Throws INVALID_ARGUMENT if a protected database would become
@@ -113,7 +113,7 @@ function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: W
 /** Stores, for the next start, whether there was a password. */
 function recordHadPassword(users: Users, { respPassword }: ServerConfig): Promise<void> {
   const hadPassword = respPassword !== undefined;
-  return users.update(defaultUser, (state: AccessState = unrestrictedUserState) => {
+  return users.update(defaultUser, (state: StoredUserState = unrestrictedUserState) => {
     return (state.hadPassword === true) === hadPassword ? state : { ...state, hadPassword };
   });
 }

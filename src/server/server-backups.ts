@@ -2,9 +2,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { shardNumbers } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
-import type { BackupEnd } from "../engine/backup/increment.ts";
+import type { BackupEndPosition } from "../engine/backup/increment.ts";
 import { throttleChunks } from "../engine/backup/throttle.ts";
-import type { OpenNode } from "../engine/open/open-node.ts";
+import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { isInsideDirectory } from "./config/backup-directory.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
@@ -16,7 +16,7 @@ import type {
 
 type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
 type Node = Promise<
-  Pick<OpenNode, "holdLog" | "holdLogOf"> & {
+  Pick<RunningClusterNode, "holdLog" | "holdLogOf"> & {
     /**
      * Returns the cluster's current number of shards. Rejects if this node lacks their processes.
      */
@@ -45,7 +45,7 @@ export class ServerBackups {
     return this.#scheduled?.counts ?? { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   }
 
-  readonly create = async (since?: BackupEnd): Promise<AsyncIterable<Uint8Array>> => {
+  readonly create = async (since?: BackupEndPosition): Promise<AsyncIterable<Uint8Array>> => {
     const dataDir = this.#dataDir;
     const parts = this.#parts;
     if (this.#node === undefined) {

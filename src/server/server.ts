@@ -19,7 +19,7 @@ import type { DocumentBindings } from "../engine/documents/bindings/document-bin
 import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
 import type { DocumentSource } from "../engine/documents/library/document-source.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
-import type { Limits } from "../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { EngineMetrics, StatsSource } from "../engine/common/metrics.ts";
 import type { QueryService } from "../engine/series/statements/query-service.ts";
 import type { SeriesWriteService } from "../engine/series/results/write-service.ts";
@@ -75,7 +75,7 @@ export interface ServerEngine extends StatsSource, RespEngine {
   readonly seriesKeys?: ApiKeyOperations;
   readonly seriesAccess?: SeriesAccess;
   readonly queries?: Pick<QueryService, "run" | "registry">;
-  readonly limits?: Limits;
+  readonly limits?: LimitEnforcer;
   /** Applies the settings that can change while the database is open. */
   changeSettings(settings: EngineSettings): void;
   /** Waits for writes in flight; everything acknowledged is durable when it resolves. */

@@ -8,7 +8,7 @@
 import type { CronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { MutationArena } from "../log/mutation-arena.ts";
-import type { TipMark } from "../store/store.ts";
+import type { StoreSavepoint } from "../store/store.ts";
 import type { BatchTraceSpans } from "./batch-spans.ts";
 
 /** The log position and the time that a batch is assigned when it is sealed. */
@@ -16,7 +16,7 @@ export interface SealedBatchPosition {
   readonly index: LogIndex;
   readonly time: number;
   /** The state of the store directly after this batch. */
-  readonly mark: TipMark;
+  readonly mark: StoreSavepoint;
 }
 
 /** Writes that may not be durable yet. A caller that made or read them waits for the outcome. */

@@ -9,7 +9,7 @@
  */
 import type { LogIndex } from "../base/ids.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
-import type { Store, TipMark } from "../store/store.ts";
+import type { Store, StoreSavepoint } from "../store/store.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { Flusher } from "./flusher.ts";
 import { SnapshotTracker } from "./held-snapshots.ts";
@@ -37,7 +37,7 @@ export class ShardStorage {
   readonly #store: Store;
   readonly #memoryBytesMax: number;
   #durableIndex: LogIndex;
-  #durableMark: TipMark;
+  #durableMark: StoreSavepoint;
   #durableView: ReadView;
 
   constructor(options: ShardOptions, replica: Replica, host: ShardStorageHost) {
@@ -116,7 +116,7 @@ export class ShardStorage {
    * Ends record `index`, freezes the memtable if that is due, and returns a handle to the store's
    * resulting state.
    */
-  endRecord(index: LogIndex, recordBytes: number): TipMark {
+  endRecord(index: LogIndex, recordBytes: number): StoreSavepoint {
     const isDue = this.#replica.freezeRule.isDue(this.#store, recordBytes);
     // Do not freeze on a full disk, where the DiskReserve decides when to flush. The memtable may
     // not fit, and deletions can shrink it only until it is frozen.
@@ -125,7 +125,7 @@ export class ShardStorage {
     return this.#store.mark();
   }
 
-  setDurable(index: LogIndex, mark: TipMark): void {
+  setDurable(index: LogIndex, mark: StoreSavepoint): void {
     this.#durableIndex = index;
     this.#durableMark = mark;
     this.#durableView = this.#store.view(mark);

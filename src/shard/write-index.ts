@@ -4,19 +4,19 @@
  * undo a write.
  */
 import type { Key } from "../base/key.ts";
-import type { Entry } from "../store/base-tree.ts";
+import type { ValueOrTombstone } from "../store/base-tree.ts";
 import { TombstoneGaps } from "../store/gaps.ts";
 import type { LayerImage } from "../store/layer-image.ts";
 import type { EntrySource } from "../store/merged-rows.ts";
 import { OrderedTree, TreeCursor, treeFloor, treeGet } from "../store/ordered-tree.ts";
 import type { TreeNode } from "../store/ordered-tree.ts";
-import { hideRange, isKeyHidden } from "../store/range-tombstones.ts";
-import type { KeySpan } from "../store/range-tombstones.ts";
+import { addDeletedRange, isKeyInDeletedRange } from "../store/range-tombstones.ts";
+import type { RowKeyRange } from "../store/range-tombstones.ts";
 
 const ignore = (): void => {};
 
 export class WriteIndex {
-  readonly #entries = new OrderedTree<Entry>();
+  readonly #entries = new OrderedTree<ValueOrTombstone>();
   readonly #hidden = new OrderedTree<Key | null>();
   readonly #keepsGaps: boolean;
   #gaps: TombstoneGaps | undefined;
@@ -31,21 +31,21 @@ export class WriteIndex {
   }
 
   /** Returns the written value, null if the key was deleted, or undefined if it was not written. */
-  lookup(key: Key): Entry | undefined {
+  lookup(key: Key): ValueOrTombstone | undefined {
     const entry = this.#entries.get(key);
     if (entry !== undefined || this.#hidden.size === 0) return entry;
-    return isKeyHidden(this.#hidden.floor(key), key) ? null : undefined;
+    return isKeyInDeletedRange(this.#hidden.floor(key), key) ? null : undefined;
   }
 
   /** Sets the key's entry, and returns the previous entry, if any. */
-  set(key: Key, entry: Entry): Entry | undefined {
+  set(key: Key, entry: ValueOrTombstone): ValueOrTombstone | undefined {
     this.#writes++;
     if (entry !== null) this.#gaps?.exclude(key);
     return this.#entries.set(key, entry);
   }
 
   /** Undoes the newest set(). */
-  unset(key: Key, replaced: Entry | undefined): void {
+  unset(key: Key, replaced: ValueOrTombstone | undefined): void {
     this.#writes++;
     this.#gaps?.exclude(key);
     if (replaced === undefined) this.#entries.deleteRange(key, `${key}\0`, ignore);
@@ -55,7 +55,7 @@ export class WriteIndex {
   deleteRange(start: Key, end: Key | undefined): void {
     if (end !== undefined && end <= start) return;
     this.#entries.deleteRange(start, end, ignore);
-    hideRange(this.#hidden, start, end);
+    addDeletedRange(this.#hidden, start, end);
   }
 
   /** Returns an immutable image of the writes so far. */
@@ -70,7 +70,7 @@ export class WriteIndex {
       lookup: (key) => {
         const entry = treeGet(entries, key);
         if (entry !== undefined || hidden === undefined) return entry;
-        return isKeyHidden(treeFloor(hidden, key), key) ? null : undefined;
+        return isKeyInDeletedRange(treeFloor(hidden, key), key) ? null : undefined;
       },
       openCursor: (reverse) => new TreeSource(entries, reverse),
       addGap: (gap) => {
@@ -83,17 +83,17 @@ export class WriteIndex {
 
 class TreeSource implements EntrySource {
   key: Key | undefined = undefined;
-  value: Entry | undefined = undefined;
-  readonly #cursor: TreeCursor<Entry>;
+  value: ValueOrTombstone | undefined = undefined;
+  readonly #cursor: TreeCursor<ValueOrTombstone>;
   readonly #reverse: boolean;
-  #span: KeySpan | undefined = undefined;
+  #span: RowKeyRange | undefined = undefined;
 
-  constructor(entries: TreeNode<Entry>, reverse: boolean) {
+  constructor(entries: TreeNode<ValueOrTombstone>, reverse: boolean) {
     this.#cursor = new TreeCursor(entries);
     this.#reverse = reverse;
   }
 
-  seek(span: KeySpan): void {
+  seek(span: RowKeyRange): void {
     this.#span = span;
     if (this.#reverse) this.#cursor.seekBefore(span.end);
     else this.#cursor.seek(span.start);
@@ -112,7 +112,7 @@ class TreeSource implements EntrySource {
     this.key = undefined;
   }
 
-  #take(span: KeySpan): void {
+  #take(span: RowKeyRange): void {
     const { key } = this.#cursor;
     if (key === undefined) this.close();
     else if (this.#reverse ? key < span.start : span.end !== undefined && key >= span.end) {

@@ -7,7 +7,7 @@
  * undefined, and a range deletion also has its end in `ends`.
  */
 import type { Key } from "../base/key.ts";
-import type { Entry, ReadView } from "../store/base-tree.ts";
+import type { ValueOrTombstone, ReadView } from "../store/base-tree.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import type { MemtableLayer } from "../store/layered-view.ts";
 import { WriteIndex } from "./write-index.ts";
@@ -49,7 +49,7 @@ export class WriteOverlay {
   /** Whether a savepoint is set, so that writes may have to be undone individually. */
   #isMarked = false;
   /** The index entry that each write has replaced since the first savepoint, newest last. */
-  #replaced: (Entry | undefined)[] = [];
+  #replaced: (ValueOrTombstone | undefined)[] = [];
 
   /** Set `isBelowFixed` if the underlying rows never change between calls of clear(). */
   constructor({ isBelowFixed = false } = {}) {
@@ -121,7 +121,7 @@ export class WriteOverlay {
   }
 
   /** Returns the written value, null if the key was deleted, or undefined if it was not written. */
-  lookup(key: Key): Entry | undefined {
+  lookup(key: Key): ValueOrTombstone | undefined {
     const count = this.#keys.length;
     if (!this.#takesScan()) return this.#indexed().lookup(key);
     for (let at = count - 1; at >= 0; at--) {
@@ -172,7 +172,7 @@ export class WriteOverlay {
     for (; this.#indexedCount < this.#keys.length; this.#indexedCount++) {
       const key = this.#keys[this.#indexedCount] as Key;
       const end = this.#ends[this.#indexedCount] as End;
-      let replaced: Entry | undefined;
+      let replaced: ValueOrTombstone | undefined;
       if (end === single) replaced = index.set(key, this.#values[this.#indexedCount] ?? null);
       else index.deleteRange(key, end);
       if (this.#isMarked) this.#replaced.push(replaced);

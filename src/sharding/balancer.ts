@@ -22,8 +22,8 @@ import type { ShardPlan } from "./placement/plan.ts";
 import {
   hasReachedMapVersion,
   slotMapKey,
-  planKey,
-  reachedVersionKey,
+  shardPlanKey,
+  completedMapVersionKey,
 } from "../engine/layout/rows.ts";
 
 /** The number of failed attempts between two warnings that hash slots cannot move. */
@@ -95,7 +95,7 @@ export class Balancer {
       const plan = readShardPlan(tx);
       const next = change(plan);
       tx.useReserve();
-      if (next !== plan) tx.put(planKey, encodeJsonRowValue(next));
+      if (next !== plan) tx.put(shardPlanKey, encodeJsonRowValue(next));
     });
     this.resume();
   }
@@ -124,7 +124,7 @@ export class Balancer {
     if (links.isClosed || hasReachedMapVersion(shard.tip, routes.map.version)) return;
     await shard.execute((tx) => {
       tx.useReserve();
-      if (!this.isMoving) tx.put(reachedVersionKey, encodeJsonRowValue(routes.map.version));
+      if (!this.isMoving) tx.put(completedMapVersionKey, encodeJsonRowValue(routes.map.version));
     });
   }
 

@@ -15,7 +15,7 @@ import { LocalNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";
-import { open, reportersOf } from "../engine/open/open.ts";
+import { open, resolveMetricsAndWarn } from "../engine/open/open.ts";
 import type { OpenOptions, ShardOpenOptions } from "../engine/open/open.ts";
 import { listNonMetaShards, shardDirectory } from "../engine/layout/directories.ts";
 import {
@@ -29,7 +29,7 @@ import { duplicateIdsError, findConfirmedDuplicateIds } from "./documents/settle
 import { withShardCount, withoutCluster } from "./placement/plan.ts";
 import {
   checkUnsharded,
-  preparedKind,
+  preparedTransactionPrefix,
   rowsWithPrefix,
   storedShardCount,
 } from "../engine/layout/rows.ts";
@@ -72,7 +72,7 @@ export async function consolidateShards(
   const settings = { ...options.settings, fsyncMode: "batch" } as const;
   // The shards log nothing: fatal problems are thrown, and the open() that follows reports the
   // rest.
-  const { warn } = reportersOf(options);
+  const { warn } = resolveMetricsAndWarn(options);
   const quiet = { info: () => {}, warn: () => {} };
   const ofShard = { settings, clock: "real", isShard: true, ignoresQuotas: true } as const;
   const own = { ...options, ...quiet, ...ofShard };
@@ -144,7 +144,7 @@ class Consolidation {
 
   #hasPrepared(): boolean {
     return [...this.#engines.values()].some(({ shardParts }) => {
-      return [...rowsWithPrefix(shardParts.shard.tip, preparedKind)].length > 0;
+      return [...rowsWithPrefix(shardParts.shard.tip, preparedTransactionPrefix)].length > 0;
     });
   }
 

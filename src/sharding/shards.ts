@@ -17,7 +17,7 @@ import { ShardedTopics } from "./topics/sharded-topics.ts";
 import type { LocalEventDependencies } from "./topics/topic-parts.ts";
 import type { Documents } from "../engine/documents/documents.ts";
 import { abortableWait } from "../engine/keys/key-waits.ts";
-import type { KeyWaits } from "../engine/keys/key-waits.ts";
+import type { KeyWaitProvider } from "../engine/keys/key-waits.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
 import type { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../engine/keys/pubsub.ts";
@@ -63,7 +63,7 @@ import { SharedKeyTracking } from "./links/shared-key-tracking.ts";
 import { SharedChannels } from "./links/shared-channels.ts";
 import { SharedLimits } from "./links/shared-limits.ts";
 import { shareScripts } from "./links/shared-scripts.ts";
-import type { Scripts } from "../engine/scripts/scripts.ts";
+import type { LuaScripts } from "../engine/scripts/scripts.ts";
 
 /** How long report() waits for another process's statistics. */
 const REPORT_MS_MAX = 2_000;
@@ -78,7 +78,7 @@ export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource 
   };
   readonly documents: Documents;
   readonly pubsub: PubSub;
-  readonly scripts: Scripts;
+  readonly scripts: LuaScripts;
   readonly keyspaceEvents: KeyspaceEvents;
   shards: OtherShards | undefined;
 }
@@ -278,7 +278,13 @@ export class Shards implements OtherShards {
     });
   }
 
-  readonly #untilKey: KeyWaits["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
+  readonly #untilKey: KeyWaitProvider["until"] = async ({
+    namespace,
+    key,
+    type,
+    timeoutMs,
+    signal,
+  }) => {
     const session = this.#own.openSession();
     session.enterNamespace(namespace);
     const awaited = { space: () => session.keys().space, keys: [key], type, timeoutMs };

@@ -19,7 +19,7 @@ export const keyBytesMax = 1900;
 export type Row = readonly [key: Key, value: Uint8Array];
 
 /** A value, or null where the key is deleted. */
-export type Entry = Uint8Array | null;
+export type ValueOrTombstone = Uint8Array | null;
 
 export interface RangeOptions {
   /** Whether to scan from the end of the range to its start. */
@@ -68,7 +68,7 @@ export type Mutation =
   | { readonly kind: "deleteRange"; readonly start: Key; readonly end: Key | undefined };
 
 /** Returns how many rows the next commit of a flush must write to keep up with new writes. */
-export type FlushPace = () => number;
+export type FlushBatchSizer = () => number;
 
 export interface BaseTreeStats {
   /** The size of the files on disk. `bytesUsed` estimates the part that rows occupy. */
@@ -95,7 +95,11 @@ export interface BaseTree extends ReadView {
    * last slice advances `appliedIndex`. A crash between slices leaves rows of later records in the
    * tree, which replaying those records corrects.
    */
-  write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: FlushPace): Promise<void>;
+  write(
+    mutations: Iterable<Mutation>,
+    appliedIndex: LogIndex,
+    pace?: FlushBatchSizer,
+  ): Promise<void>;
   snapshot(): TreeSnapshot;
   stats(): BaseTreeStats;
   close(): Promise<void>;

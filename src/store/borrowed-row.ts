@@ -3,12 +3,12 @@ import { allocateBuffer } from "../base/allocate.ts";
 import type { Key } from "../base/key.ts";
 import type { Row } from "./base-tree.ts";
 
-export function borrowedRow(key: Key, value: Uint8Array): Row {
+export function createBorrowedRow(key: Key, value: Uint8Array): Row {
   return [key, value, true] as unknown as Row;
 }
 
 /** Returns a row that the caller may keep. It is copied if its value is in a reused read buffer. */
-export function ownedRow(row: Row): Row {
+export function copyRowIfBorrowed(row: Row): Row {
   if (row.length === 2) return row;
   const copy = allocateBuffer(row[1].length);
   copy.set(row[1]);

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { logIndex } from "../base/ids.ts";
 import type { ReadView } from "./base-tree.ts";
 import { openMemoryTree } from "./memory/memory-tree.ts";
-import { KeyOrderCursor } from "./memtable/key-order.ts";
+import { SortedKeyCursor } from "./memtable/key-order.ts";
 import { Store } from "./store.ts";
 
 const COUNT = 2_000;
@@ -18,9 +18,9 @@ async function filled(t: TestContext, isFlushed: boolean) {
   if (isFlushed) store.freeze(logIndex(1));
   await store.flush(logIndex(1));
   const steps = { count: 0 };
-  const { advance } = KeyOrderCursor.prototype;
-  t.after(() => void (KeyOrderCursor.prototype.advance = advance));
-  KeyOrderCursor.prototype.advance = function () {
+  const { advance } = SortedKeyCursor.prototype;
+  t.after(() => void (SortedKeyCursor.prototype.advance = advance));
+  SortedKeyCursor.prototype.advance = function () {
     steps.count++;
     advance.call(this);
   };

@@ -10,11 +10,16 @@
  */
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "./ordered-tree.ts";
-import { firstVisibleSpan, hideRange, isKeyHidden, lastVisibleSpan } from "./range-tombstones.ts";
-import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
+import {
+  firstUndeletedRange,
+  addDeletedRange,
+  isKeyInDeletedRange,
+  lastUndeletedRange,
+} from "./range-tombstones.ts";
+import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 
 /** The minimum number of tombstones in a gap. Stepping over fewer is cheaper than a seek. */
-export const GAP_ROWS_MIN = 8;
+export const GAP_TOMBSTONES_MIN = 8;
 /**
  * The maximum number of gaps. Beyond it all are discarded, since most are then fragments left by
  * puts.
@@ -31,7 +36,7 @@ export class TombstoneGaps {
   /**
    * The key ranges known to contain only deleted rows. The result is valid until the next change.
    */
-  get current(): HiddenRanges {
+  get current(): DeletedRanges {
     return this.#ranges.current;
   }
 
@@ -39,13 +44,13 @@ export class TombstoneGaps {
     return new TombstoneGaps(new OrderedTree(this.#ranges.capture(), this.#ranges.size));
   }
 
-  add({ start, end }: KeySpan): void {
+  add({ start, end }: RowKeyRange): void {
     if (this.#ranges.size >= GAPS_MAX) this.#ranges = new OrderedTree();
-    hideRange(this.#ranges, start, end);
+    addDeletedRange(this.#ranges, start, end);
   }
 
   has(key: Key): boolean {
-    return this.#ranges.size > 0 && isKeyHidden(this.#ranges.floor(key), key);
+    return this.#ranges.size > 0 && isKeyInDeletedRange(this.#ranges.floor(key), key);
   }
 
   /** Removes a newly written key from the gap that contains it, if any. */
@@ -66,13 +71,13 @@ export class TombstoneGaps {
    * Narrows the key range `span` so that a scan starts past any known run of deleted rows. Returns
    * undefined if nothing is left.
    */
-  skip(span: KeySpan, reverse: boolean): KeySpan | undefined {
+  skip(span: RowKeyRange, reverse: boolean): RowKeyRange | undefined {
     if (reverse) {
-      const last = lastVisibleSpan([this.current], span);
+      const last = lastUndeletedRange([this.current], span);
       return last && { start: span.start, end: last.end };
     }
     if (!this.has(span.start)) return span;
-    const first = firstVisibleSpan([this.current], span);
+    const first = firstUndeletedRange([this.current], span);
     return first && { start: first.start, end: span.end };
   }
 }

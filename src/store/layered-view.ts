@@ -10,15 +10,15 @@
  * of tombstones after the first scan over it (gaps.ts).
  */
 import type { Key } from "../base/key.ts";
-import type { Entry, RangeOptions, ReadView, Row } from "./base-tree.ts";
-import { ownedRow } from "./borrowed-row.ts";
-import { GAP_ROWS_MIN } from "./gaps.ts";
+import type { ValueOrTombstone, RangeOptions, ReadView, Row } from "./base-tree.ts";
+import { copyRowIfBorrowed } from "./borrowed-row.ts";
+import { GAP_TOMBSTONES_MIN } from "./gaps.ts";
 import type { LayerImage } from "./layer-image.ts";
-import { spanContains, MergedRows, VisibleSource } from "./merged-rows.ts";
+import { keyRangeContains, MergedRows, RangeDeletionFilter } from "./merged-rows.ts";
 import type { EntrySource, TombstoneObserver } from "./merged-rows.ts";
 import { emptyMemtableImage } from "./memtable.ts";
 import type { MemtableImage } from "./memtable.ts";
-import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
+import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 
 /**
  * Holds a frozen memtable in the stack of layers. It becomes empty once the memtable is flushed.
@@ -92,11 +92,11 @@ class BaseSource implements EntrySource {
   }
 
   /** The current row's value. Throws if the row is damaged. */
-  get value(): Entry | undefined {
+  get value(): ValueOrTombstone | undefined {
     return this.#row?.[1];
   }
 
-  seek(span: KeySpan): void {
+  seek(span: RowKeyRange): void {
     this.close();
     this.#rows = this.#base.range(span.start, span.end, this.#options)[Symbol.iterator]();
     this.advance();
@@ -114,7 +114,7 @@ class BaseSource implements EntrySource {
   }
 
   keep(): void {
-    if (this.key !== undefined && this.#row !== undefined) this.#row = ownedRow(this.#row);
+    if (this.key !== undefined && this.#row !== undefined) this.#row = copyRowIfBorrowed(this.#row);
   }
 
   close(): void {
@@ -130,7 +130,7 @@ class BaseSource implements EntrySource {
  */
 class LayeredScan implements TombstoneObserver {
   readonly #view: LayeredView;
-  readonly #span: KeySpan;
+  readonly #span: RowKeyRange;
   readonly #options: RangeOptions;
   readonly #reverse: boolean;
   /**
@@ -143,7 +143,7 @@ class LayeredScan implements TombstoneObserver {
   #lastTombstone: Key = "";
   #tombstones = 0;
 
-  constructor(view: LayeredView, span: KeySpan, options: RangeOptions) {
+  constructor(view: LayeredView, span: RowKeyRange, options: RangeOptions) {
     this.#view = view;
     this.#span = span;
     this.#options = options;
@@ -152,8 +152,8 @@ class LayeredScan implements TombstoneObserver {
 
   open(): EntrySource[] {
     const { top, layers, base } = this.#view;
-    let span: KeySpan | undefined = this.#span;
-    let hidden: HiddenRanges[] = [];
+    let span: RowKeyRange | undefined = this.#span;
+    let hidden: DeletedRanges[] = [];
     for (let layer = -1; layer < layers.length; layer++) {
       const image = layer < 0 ? top : (layers[layer] as MemtableLayer).image;
       if (image.gaps !== undefined) span = image.gaps.skip(span, this.#reverse);
@@ -177,15 +177,15 @@ class LayeredScan implements TombstoneObserver {
       if (gaps?.has(key) !== true) continue;
       const { start, end } = this.#span;
       const rest = this.#reverse ? { start, end: `${key}\0` } : { start: key, end };
-      // Count a skipped gap (a known run of tombstones) as half of GAP_ROWS_MIN, so that two
+      // Count a skipped gap (a known run of tombstones) as half of GAP_TOMBSTONES_MIN, so that two
       // consecutive gaps are recorded as one.
-      this.#tombstones += GAP_ROWS_MIN / 2;
+      this.#tombstones += GAP_TOMBSTONES_MIN / 2;
       return this.#jump(this.#sources.slice(upper), gaps.skip(rest, this.#reverse));
     }
   }
 
   endAt(row: Key | undefined): void {
-    if (this.#tombstones >= GAP_ROWS_MIN) {
+    if (this.#tombstones >= GAP_TOMBSTONES_MIN) {
       const before = this.#lastRow;
       const last = this.#lastTombstone;
       const gap = this.#reverse
@@ -197,16 +197,17 @@ class LayeredScan implements TombstoneObserver {
     this.#lastRow = row;
   }
 
-  #add(source: EntrySource, hidden: readonly HiddenRanges[], span: KeySpan): void {
-    const visible = hidden.length === 0 ? source : new VisibleSource(source, hidden, this.#reverse);
+  #add(source: EntrySource, hidden: readonly DeletedRanges[], span: RowKeyRange): void {
+    const visible =
+      hidden.length === 0 ? source : new RangeDeletionFilter(source, hidden, this.#reverse);
     visible.seek(span);
     this.#sources.push(visible);
   }
 
-  #jump(sources: readonly EntrySource[], rest: KeySpan | undefined): void {
+  #jump(sources: readonly EntrySource[], rest: RowKeyRange | undefined): void {
     for (const source of sources) {
       if (rest === undefined) source.close();
-      else if (source.key !== undefined && !spanContains(rest, source.key)) source.seek(rest);
+      else if (source.key !== undefined && !keyRangeContains(rest, source.key)) source.seek(rest);
     }
   }
 }

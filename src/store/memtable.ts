@@ -10,10 +10,10 @@
  * one small object, and memory is freed only with the whole memtable.
  */
 import type { Key } from "../base/key.ts";
-import type { Entry } from "./base-tree.ts";
-import { GAP_ROWS_MIN, TombstoneGaps } from "./gaps.ts";
+import type { ValueOrTombstone } from "./base-tree.ts";
+import { GAP_TOMBSTONES_MIN, TombstoneGaps } from "./gaps.ts";
 import type { LayerImage } from "./layer-image.ts";
-import { RowsCursor, SpanCursor } from "./memtable/rows-cursor.ts";
+import { RowsCursor, KeyIdRangeCursor } from "./memtable/rows-cursor.ts";
 import {
   DELETED,
   rowOverheadBytes,
@@ -25,8 +25,8 @@ import type { RowsReader } from "./memtable/versioned-rows.ts";
 import type { EntrySource } from "./merged-rows.ts";
 import { OrderedTree, treeFloor } from "./ordered-tree.ts";
 import { packKey, PackedKey } from "./packed-key.ts";
-import { firstVisibleSpan, hideRange, isKeyHidden } from "./range-tombstones.ts";
-import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
+import { firstUndeletedRange, addDeletedRange, isKeyInDeletedRange } from "./range-tombstones.ts";
+import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 
 /** The estimated memory of a deleted range: two short strings on the heap and their tree slots. */
 const RANGE_BYTES = 480;
@@ -50,7 +50,7 @@ export class MemtableImage implements LayerImage, RowsReader {
   readonly rows: VersionedRows;
   readonly version: number;
   readonly entryCount: number;
-  readonly hidden: HiddenRanges | undefined;
+  readonly hidden: DeletedRanges | undefined;
   readonly hiddenCount: number;
   readonly bytes: number;
   readonly rowBytes: number;
@@ -74,24 +74,24 @@ export class MemtableImage implements LayerImage, RowsReader {
     this.gaps = gaps?.copy();
   }
 
-  lookup(key: Key): Entry | undefined {
+  lookup(key: Key): ValueOrTombstone | undefined {
     const entry = entryOf(this.rows, key, this);
     if (entry !== undefined || this.hidden === undefined) return entry;
-    return isKeyHidden(treeFloor(this.hidden, key), key) ? null : undefined;
+    return isKeyInDeletedRange(treeFloor(this.hidden, key), key) ? null : undefined;
   }
 
   openCursor(reverse: boolean): EntrySource {
     return new RowsCursor(this.rows, this, reverse);
   }
 
-  addGap(gap: KeySpan, tombstones: number): void {
+  addGap(gap: RowKeyRange, tombstones: number): void {
     (this.gaps ??= new TombstoneGaps()).add(gap);
     const isWorthIt = this.rows.writesSince(this.version) <= tombstones * WRITES_PER_TOMBSTONE;
     if (isWorthIt) this.#memtable.addGap(gap, this.version);
   }
 }
 
-function entryOf(rows: VersionedRows, key: Key, reader?: RowsReader): Entry | undefined {
+function entryOf(rows: VersionedRows, key: Key, reader?: RowsReader): ValueOrTombstone | undefined {
   const id = rows.keys.find(packKey(key));
   const length = id === 0 ? UNWRITTEN : rows.lengthOf(id, reader);
   if (length >= 0) return rows.valueFound(length);
@@ -125,14 +125,14 @@ export class Memtable {
    * Returns the value, null if this memtable deletes the key, or undefined if lower layers must be
    * checked.
    */
-  lookup(key: Key): Entry | undefined {
+  lookup(key: Key): ValueOrTombstone | undefined {
     const entry = entryOf(this.rows, key);
     if (entry !== undefined || this.#hidden.size === 0) return entry;
-    return isKeyHidden(this.#hidden.floor(key), key) ? null : undefined;
+    return isKeyInDeletedRange(this.#hidden.floor(key), key) ? null : undefined;
   }
 
   /** Sets the entry of a key. The value may be kept, so it must not change any more. */
-  set(key: Key, entry: Entry): void {
+  set(key: Key, entry: ValueOrTombstone): void {
     this.#image = undefined;
     const id = this.rows.idFor(packKey(key));
     if (entry === null) return this.rows.mark(id, DELETED);
@@ -145,14 +145,14 @@ export class Memtable {
     if (end !== undefined && end <= start) return;
     this.#image = undefined;
     this.#sweep({ start, end });
-    hideRange(this.#hidden, start, end);
+    addDeletedRange(this.#hidden, start, end);
   }
 
   /**
    * Records a key range in which a scan at `version` found only deleted rows, excluding the keys
    * that were put since.
    */
-  addGap(gap: KeySpan, version: number): void {
+  addGap(gap: RowKeyRange, version: number): void {
     const { rows } = this;
     const gaps = (this.#gaps ??= new TombstoneGaps());
     gaps.add(gap);
@@ -175,14 +175,14 @@ export class Memtable {
    * Marks the entries in a range as removed. It skips parts that are known to be deleted, because
    * models repeatedly delete growing ranges with the same start.
    */
-  #sweep({ start, end }: KeySpan): void {
+  #sweep({ start, end }: RowKeyRange): void {
     const { rows } = this;
     const gaps = this.#gaps === undefined ? [] : [this.#gaps.current];
-    const cursor = new SpanCursor(rows);
+    const cursor = new KeyIdRangeCursor(rows);
     let count = 0;
     let again = 0;
     let last = 0;
-    let part = firstVisibleSpan(gaps, { start, end });
+    let part = firstUndeletedRange(gaps, { start, end });
     while (part !== undefined) {
       for (cursor.seek(part); cursor.id !== 0; cursor.advance()) {
         last = cursor.id;
@@ -190,9 +190,10 @@ export class Memtable {
         if (rows.lengthOf(last) >= DELETED) rows.mark(last, RANGE_DELETED);
         else again++;
       }
-      part = part.end === end ? undefined : firstVisibleSpan(gaps, { start: part.end as Key, end });
+      part =
+        part.end === end ? undefined : firstUndeletedRange(gaps, { start: part.end as Key, end });
     }
-    if (count < (again > 0 ? GAP_ROWS_MIN : SWEPT_ROWS_MIN)) return;
+    if (count < (again > 0 ? GAP_TOMBSTONES_MIN : SWEPT_ROWS_MIN)) return;
     this.addGap({ start, end: `${rows.keys.keyOf(last)}\0` }, rows.version);
   }
 }

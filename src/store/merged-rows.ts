@@ -4,8 +4,8 @@
  */
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, Row } from "./base-tree.ts";
-import { firstVisibleSpan, lastVisibleSpan } from "./range-tombstones.ts";
-import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
+import { firstUndeletedRange, lastUndeletedRange } from "./range-tombstones.ts";
+import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 import { unreadableRow } from "./unreadable-row.ts";
 
 /** A cursor over the entries of one layer. `key` is undefined at the end. */
@@ -16,7 +16,7 @@ export interface EntrySource {
    * Goes to the first entry of the key range in the scan's direction; advance() stays inside the
    * range.
    */
-  seek(span: KeySpan): void;
+  seek(span: RowKeyRange): void;
   advance(): void;
   /**
    * Keeps the current value valid across further reads. Sources whose values stay valid omit this
@@ -38,15 +38,15 @@ export interface TombstoneObserver {
 }
 
 /** A source without the entries that deleted ranges of newer layers hide. */
-export class VisibleSource implements EntrySource {
+export class RangeDeletionFilter implements EntrySource {
   readonly #source: EntrySource;
-  readonly #hidden: readonly HiddenRanges[];
+  readonly #hidden: readonly DeletedRanges[];
   readonly #reverse: boolean;
-  #span: KeySpan = { start: "", end: "" };
+  #span: RowKeyRange = { start: "", end: "" };
   /** The key range around the current key that no newer layer has deleted. */
-  #gap: KeySpan = this.#span;
+  #gap: RowKeyRange = this.#span;
 
-  constructor(source: EntrySource, hidden: readonly HiddenRanges[], reverse: boolean) {
+  constructor(source: EntrySource, hidden: readonly DeletedRanges[], reverse: boolean) {
     this.#source = source;
     this.#hidden = hidden;
     this.#reverse = reverse;
@@ -60,7 +60,7 @@ export class VisibleSource implements EntrySource {
     return this.#source.value;
   }
 
-  seek(span: KeySpan): void {
+  seek(span: RowKeyRange): void {
     this.#span = span;
     this.#gap = { start: "", end: "" };
     this.#source.seek(span);
@@ -87,20 +87,20 @@ export class VisibleSource implements EntrySource {
   #skipHidden(): void {
     for (;;) {
       const { key } = this.#source;
-      if (key === undefined || spanContains(this.#gap, key)) return;
+      if (key === undefined || keyRangeContains(this.#gap, key)) return;
       const { start, end } = this.#span;
       const gap = this.#reverse
-        ? lastVisibleSpan(this.#hidden, { start, end: key + "\0" })
-        : firstVisibleSpan(this.#hidden, { start: key, end });
+        ? lastUndeletedRange(this.#hidden, { start, end: key + "\0" })
+        : firstUndeletedRange(this.#hidden, { start: key, end });
       if (gap === undefined) return this.#source.close();
       this.#gap = gap;
-      if (spanContains(gap, key)) return;
+      if (keyRangeContains(gap, key)) return;
       this.#source.seek(this.#reverse ? { start, end: gap.end } : { start: gap.start, end });
     }
   }
 }
 
-export function spanContains(span: KeySpan, key: Key): boolean {
+export function keyRangeContains(span: RowKeyRange, key: Key): boolean {
   return key >= span.start && (span.end === undefined || key < span.end);
 }
 

@@ -13,4 +13,4 @@ export interface StorageDamage {
 }
 
 /** Returns a readable name of the damaged row, or undefined if none is known. */
-export type DamageNamer = (damage: StorageDamage) => string | undefined;
+export type DamagedRowDescriber = (damage: StorageDamage) => string | undefined;

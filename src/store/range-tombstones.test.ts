@@ -2,13 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "./ordered-tree.ts";
-import { firstVisibleSpan, hideRange, isKeyHidden, lastVisibleSpan } from "./range-tombstones.ts";
+import {
+  firstUndeletedRange,
+  addDeletedRange,
+  isKeyInDeletedRange,
+  lastUndeletedRange,
+} from "./range-tombstones.ts";
 
 type Range = readonly [start: Key, end: Key | undefined];
 
 function hiddenRanges(ranges: readonly Range[]): OrderedTree<Key | null> {
   const tree = new OrderedTree<Key | null>();
-  for (const [start, end] of ranges) hideRange(tree, start, end);
+  for (const [start, end] of ranges) addDeletedRange(tree, start, end);
   return tree;
 }
 
@@ -21,7 +26,7 @@ function rangesOf(tree: OrderedTree<Key | null>): Range[] {
   return ranges;
 }
 
-test("hideRange() keeps ranges disjoint and merges those that overlap or touch", () => {
+test("addDeletedRange() keeps ranges disjoint and merges those that overlap or touch", () => {
   const cases: readonly { readonly add: readonly Range[]; readonly result: readonly Range[] }[] = [
     {
       add: [
@@ -102,16 +107,18 @@ test("hideRange() keeps ranges disjoint and merges those that overlap or touch",
   for (const { add, result } of cases) assert.deepEqual(rangesOf(hiddenRanges(add)), result);
 });
 
-test("isKeyHidden() includes the start of a range and excludes its end", () => {
+test("isKeyInDeletedRange() includes the start of a range and excludes its end", () => {
   const tree = hiddenRanges([
     ["b", "d"],
     ["f", undefined],
   ]);
-  const hidden = ["a", "b", "c", "d", "e", "f", "z"].filter((k) => isKeyHidden(tree.floor(k), k));
+  const hidden = ["a", "b", "c", "d", "e", "f", "z"].filter((k) =>
+    isKeyInDeletedRange(tree.floor(k), k),
+  );
   assert.deepEqual(hidden, ["b", "c", "f", "z"]);
 });
 
-test("firstVisibleSpan() and lastVisibleSpan() find the gaps that several sets leave", () => {
+test("firstUndeletedRange() and lastUndeletedRange() find the gaps that several sets leave", () => {
   const sets = [
     hiddenRanges([
       ["b", "d"],
@@ -122,18 +129,18 @@ test("firstVisibleSpan() and lastVisibleSpan() find the gaps that several sets l
       ["k", "m"],
     ]).capture(),
   ];
-  assert.deepEqual(firstVisibleSpan(sets, { start: "c", end: "z" }), { start: "f", end: "h" });
-  assert.deepEqual(firstVisibleSpan(sets, { start: "a", end: "z" }), { start: "a", end: "b" });
-  assert.deepEqual(firstVisibleSpan(sets, { start: "m", end: undefined }), {
+  assert.deepEqual(firstUndeletedRange(sets, { start: "c", end: "z" }), { start: "f", end: "h" });
+  assert.deepEqual(firstUndeletedRange(sets, { start: "a", end: "z" }), { start: "a", end: "b" });
+  assert.deepEqual(firstUndeletedRange(sets, { start: "m", end: undefined }), {
     start: "m",
     end: undefined,
   });
-  assert.equal(firstVisibleSpan(sets, { start: "b", end: "f" }), undefined);
-  assert.deepEqual(lastVisibleSpan(sets, { start: "a", end: "l" }), { start: "f", end: "h" });
-  assert.deepEqual(lastVisibleSpan(sets, { start: "a", end: undefined }), {
+  assert.equal(firstUndeletedRange(sets, { start: "b", end: "f" }), undefined);
+  assert.deepEqual(lastUndeletedRange(sets, { start: "a", end: "l" }), { start: "f", end: "h" });
+  assert.deepEqual(lastUndeletedRange(sets, { start: "a", end: undefined }), {
     start: "m",
     end: undefined,
   });
-  assert.deepEqual(lastVisibleSpan(sets, { start: "a", end: "e" }), { start: "a", end: "b" });
-  assert.equal(lastVisibleSpan(sets, { start: "b", end: "f" }), undefined);
+  assert.deepEqual(lastUndeletedRange(sets, { start: "a", end: "e" }), { start: "a", end: "b" });
+  assert.equal(lastUndeletedRange(sets, { start: "b", end: "f" }), undefined);
 });

@@ -11,10 +11,10 @@ import { TreeCursor, treeFloor } from "./ordered-tree.ts";
 import type { OrderedTree, TreeNode } from "./ordered-tree.ts";
 
 /** An immutable set of deleted ranges. */
-export type HiddenRanges = TreeNode<Key | null>;
+export type DeletedRanges = TreeNode<Key | null>;
 
 /** The keys with start <= key < end. An undefined `end` means that there is no upper bound. */
-export interface KeySpan {
+export interface RowKeyRange {
   readonly start: Key;
   readonly end: Key | undefined;
 }
@@ -23,12 +23,16 @@ export interface KeySpan {
  * Returns whether `key` is in a deleted range, given the end of the last range that starts at or
  * before it.
  */
-export function isKeyHidden(floorEnd: Key | null | undefined, key: Key): boolean {
+export function isKeyInDeletedRange(floorEnd: Key | null | undefined, key: Key): boolean {
   return floorEnd === null || (floorEnd !== undefined && key < floorEnd);
 }
 
 /** Adds a range, merging it with those that it overlaps or touches. */
-export function hideRange(ranges: OrderedTree<Key | null>, start: Key, end: Key | undefined): void {
+export function addDeletedRange(
+  ranges: OrderedTree<Key | null>,
+  start: Key,
+  end: Key | undefined,
+): void {
   const cursor = new TreeCursor(ranges.current);
   let isMerged = false;
   let from = start;
@@ -58,10 +62,10 @@ function later(a: Key | null, b: Key | null): Key | null {
 function ignore(): void {}
 
 /** Returns the first part of the key range `span` that no deleted range in `sets` covers. */
-export function firstVisibleSpan(
-  sets: readonly HiddenRanges[],
-  span: KeySpan,
-): KeySpan | undefined {
+export function firstUndeletedRange(
+  sets: readonly DeletedRanges[],
+  span: RowKeyRange,
+): RowKeyRange | undefined {
   let start = span.start;
   for (let moved = true; moved;) {
     moved = false;
@@ -84,7 +88,10 @@ export function firstVisibleSpan(
 }
 
 /** Returns the last part of the key range `span` that no deleted range in `sets` covers. */
-export function lastVisibleSpan(sets: readonly HiddenRanges[], span: KeySpan): KeySpan | undefined {
+export function lastUndeletedRange(
+  sets: readonly DeletedRanges[],
+  span: RowKeyRange,
+): RowKeyRange | undefined {
   let end = span.end;
   for (let moved = true; moved;) {
     moved = false;

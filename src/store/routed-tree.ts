@@ -17,7 +17,7 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
-  FlushPace,
+  FlushBatchSizer,
   RangeOptions,
   ReadView,
   Row,
@@ -26,9 +26,9 @@ import type {
 import { ImageMutations } from "./memtable/image-mutations.ts";
 import { ChainedRows } from "./chained-rows.ts";
 import type { ScanOpener } from "./chained-rows.ts";
-import type { KeySpan } from "./range-tombstones.ts";
+import type { RowKeyRange } from "./range-tombstones.ts";
 
-export interface RoutedTreeParts {
+export interface RoutedTreeDependencies {
   readonly main: BaseTree;
   readonly routed: BaseTree;
   /** The prefixes of the keys in `routed`. No prefix may start with another one. */
@@ -36,7 +36,7 @@ export interface RoutedTreeParts {
 }
 
 /** A key range and the tree that stores it. */
-interface Route extends KeySpan {
+interface Route extends RowKeyRange {
   readonly isRouted: boolean;
 }
 
@@ -102,7 +102,7 @@ export class RoutedTree implements BaseTree {
   readonly #view: ReadView;
 
   /** Takes ownership of both trees, so close() closes them. */
-  constructor({ main, routed, prefixes }: RoutedTreeParts) {
+  constructor({ main, routed, prefixes }: RoutedTreeDependencies) {
     this.#main = main;
     this.#routed = routed;
     this.#routes = routesOf(prefixes);
@@ -124,7 +124,7 @@ export class RoutedTree implements BaseTree {
   async write(
     mutations: Iterable<Mutation>,
     appliedIndex: LogIndex,
-    pace?: FlushPace,
+    pace?: FlushBatchSizer,
   ): Promise<void> {
     const routed = mutationsOf(mutations, this.#routes, true);
     const isTouched = routed[Symbol.iterator]().next().done !== true;
@@ -172,7 +172,7 @@ function isRouted(routes: readonly Route[], key: Key): boolean {
 }
 
 /** Returns the routes that overlap a key range, clipped to that range. */
-function partsWithin(routes: readonly Route[], { start, end }: KeySpan): Route[] {
+function partsWithin(routes: readonly Route[], { start, end }: RowKeyRange): Route[] {
   const parts: Route[] = [];
   for (const route of routes) {
     if (route.end !== undefined && route.end <= start) continue;
@@ -213,6 +213,6 @@ function* filtered(
   }
 }
 
-function isIn({ start, end }: KeySpan, key: Key): boolean {
+function isIn({ start, end }: RowKeyRange, key: Key): boolean {
   return key >= start && (end === undefined || key < end);
 }

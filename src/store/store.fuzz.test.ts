@@ -14,7 +14,7 @@ import type { Key } from "../base/key.ts";
 import type { Mutation, RangeOptions, ReadView, Row, Snapshot } from "./base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
 import { Store } from "./store.ts";
-import type { TipMark } from "./store.ts";
+import type { StoreSavepoint } from "./store.ts";
 
 type Model = ReadonlyMap<Key, string>;
 
@@ -26,7 +26,7 @@ interface Query {
 
 interface Sealed {
   readonly mutations: readonly Mutation[];
-  readonly mark: TipMark;
+  readonly mark: StoreSavepoint;
   readonly model: Model;
 }
 

@@ -39,7 +39,7 @@ import type { Key } from "../base/key.ts";
 import { keyBytesMax } from "./base-tree.ts";
 import type {
   BaseTree,
-  FlushPace,
+  FlushBatchSizer,
   RangeOptions,
   ReadView,
   Row,
@@ -51,7 +51,7 @@ import type { MemtableImage } from "./memtable.ts";
 import { imageMutations } from "./memtable/image-mutations.ts";
 
 /** An opaque handle on the store's state at one moment. Read it through view() or snapshot(). */
-export interface TipMark {
+export interface StoreSavepoint {
   readonly version: number;
 }
 
@@ -64,7 +64,7 @@ export interface StoreStats {
   readonly appliedIndex: LogIndex;
 }
 
-class Mark extends LayeredView<MemtableImage> implements TipMark {
+class Mark extends LayeredView<MemtableImage> implements StoreSavepoint {
   readonly version: number;
 
   constructor(version: number, layers: LayeredView<MemtableImage>) {
@@ -218,7 +218,7 @@ export class Store {
   }
 
   /** Captures the current state, at the cost of one small object. */
-  mark(): TipMark {
+  mark(): StoreSavepoint {
     return new Mark(this.#version, this.#tipLayers());
   }
 
@@ -226,7 +226,7 @@ export class Store {
    * Returns a view of a state captured by mark(). It is valid only in the current tick of the event
    * loop.
    */
-  view(mark: TipMark): ReadView {
+  view(mark: StoreSavepoint): ReadView {
     return this.#checked(mark);
   }
 
@@ -234,7 +234,7 @@ export class Store {
    * Returns a view of a state captured by mark(), valid until release(). Until then, the base tree
    * cannot reuse freed pages.
    */
-  snapshot(mark: TipMark): TreeSnapshot {
+  snapshot(mark: StoreSavepoint): TreeSnapshot {
     const { top, layers } = this.#checked(mark);
     const base = this.#base.snapshot();
     // Give the snapshot its own layer objects. A flush empties the shared ones, and the pinned base
@@ -248,7 +248,7 @@ export class Store {
   }
 
   /** Undoes all writes since `mark` was captured. States captured after it become invalid. */
-  rollback(mark: TipMark): void {
+  rollback(mark: StoreSavepoint): void {
     const { top, layers, version } = this.#checked(mark);
     if (version === this.#flushedVersion) {
       // Start with an empty memtable: all rows of the restored state are in the base tree, or in
@@ -310,7 +310,7 @@ export class Store {
    * Paces a flush at twice the rate of new writes, so that it ends before the next memtable is
    * full.
    */
-  #pace(isUrgent: (() => boolean) | undefined): FlushPace {
+  #pace(isUrgent: (() => boolean) | undefined): FlushBatchSizer {
     let before = this.#version;
     return () => {
       const writes = this.#version - before;
@@ -329,7 +329,7 @@ export class Store {
     return new LayeredView(this.#active.image(), this.#frozen, this.#base);
   }
 
-  #checked(mark: TipMark): Mark {
+  #checked(mark: StoreSavepoint): Mark {
     assert(mark instanceof Mark, "Mark must be one of this store's");
     assert(
       mark.version >= this.#flushedVersion,

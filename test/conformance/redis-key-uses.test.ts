@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
-import { keyUses } from "../../src/engine/auth/key-use.ts";
+import { keyAccessesOfCommand } from "../../src/engine/auth/key-use.ts";
 import { commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { startRedisServer } from "../support/redis-server.ts";
@@ -29,7 +29,7 @@ function shown(reads: boolean, writes: boolean): string {
   return `${reads ? "R" : ""}${writes ? "W" : ""}` || "-";
 }
 
-test("keyUses() agrees with redis-server", async (t) => {
+test("keyAccessesOfCommand() agrees with redis-server", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const redis = new Redis(port, "127.0.0.1");
@@ -44,7 +44,7 @@ test("keyUses() agrees with redis-server", async (t) => {
     const expected = theirs.get(name) ?? [];
     // Redis specifies the key of SET as if the GET option were given.
     const command = { name, writes: spec.flags.includes("write"), getsOld: name === "set" };
-    const uses = keyUses(
+    const uses = keyAccessesOfCommand(
       command,
       expected.map((_, at) => `${at}`),
     );

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { operations } from "../../src/engine/operations/table.ts";
+import { operationsByName } from "../../src/engine/operations/table.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { testSeed } from "../support/torture.ts";
 import { interruptions } from "./interruptions.ts";
@@ -19,7 +19,7 @@ function oneOf<T>(items: readonly T[]): T[] {
 test("every writing row of the table of operations has a case", () => {
   const covered = new Set(scenarios.flatMap(({ testCase }) => testCase.rows ?? []));
   // A row whose writes() takes the arguments writes for some of them.
-  const writing = [...operations].filter(([, { writes }]) => writes.length > 0 || writes([]));
+  const writing = [...operationsByName].filter(([, { writes }]) => writes.length > 0 || writes([]));
   assert.deepEqual(covered, new Set([...writing.map(([name]) => name), "series.write"]));
 });
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Operation } from "../../src/engine/operations/operation.ts";
 import { isWritingQuery } from "../../src/engine/operations/series-operations.ts";
-import { operations } from "../../src/engine/operations/table.ts";
+import { operationsByName } from "../../src/engine/operations/table.ts";
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
 import { encodeObject } from "../support/documents-fixture.ts";
 import { createTestData } from "./contents.ts";
@@ -82,7 +82,7 @@ function aggregations(...pipeline: readonly object[]): readonly ProtocolRequest[
 
 test("the requests cover every command of the table", () => {
   const covered = new Set(offered.map(({ row }) => row.rule.command));
-  const all = new Set(Array.from(operations.values(), ({ rule }) => rule.command));
+  const all = new Set(Array.from(operationsByName.values(), ({ rule }) => rule.command));
   assert.deepEqual(
     [...all].filter((command) => !covered.has(command)),
     [],

@@ -1,7 +1,7 @@
 /** Maps a request in any protocol to its row in the engine's operation table. */
 import { eventOperations } from "../../src/engine/operations/event-operations.ts";
 import type { Operation } from "../../src/engine/operations/operation.ts";
-import { operations } from "../../src/engine/operations/table.ts";
+import { operationsByName } from "../../src/engine/operations/table.ts";
 import { operationOfRpc } from "../../src/protocols/grpc/messages/rpc-operations.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
 import type { CommandCall } from "../../src/protocols/mongo/command.ts";
@@ -21,7 +21,7 @@ function candidateOf(request: ProtocolRequest): Partial<Operation> | undefined {
   switch (request.kind) {
     case "RESP command": {
       const command = name.toLowerCase().replace(" ", "|");
-      return [...operations.values()].find(({ rule }) => rule.command === command);
+      return [...operationsByName.values()].find(({ rule }) => rule.command === command);
     }
     case "HTTP route":
       return routes.find(({ method, path }) => `${method} ${path}` === name)?.operation;
@@ -32,7 +32,7 @@ function candidateOf(request: ProtocolRequest): Partial<Operation> | undefined {
       return isAck ? eventOperations.settleEncoded : operationOfRpc(rpc, request.message);
     }
     case "operation of DataService":
-      return operations.get(name);
+      return operationsByName.get(name);
     case "MongoDB command": {
       const decode = mongoCommands.find(name)?.operations;
       if (typeof decode !== "function") return undefined;

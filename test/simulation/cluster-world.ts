@@ -8,7 +8,7 @@ import type { CopyProgress } from "../../src/cluster/copy-rows.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
-import { engineSettings } from "../../src/engine/common/settings.ts";
+import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import type { RecordIdentity } from "../../src/log/jetstream/local-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -117,7 +117,7 @@ export class Machine {
           leading,
           clock,
           random,
-          settings: engineSettings(settings),
+          settings: resolveEngineSettings(settings),
           metrics: noMetrics,
           warn: () => {},
           release: async () => {},

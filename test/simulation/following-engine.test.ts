@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { logIndex } from "../../src/base/ids.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
-import { engineSettings } from "../../src/engine/common/settings.ts";
+import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { Follower } from "../../src/shard/follower.ts";
@@ -32,7 +32,7 @@ test("a follower's database serves reads and rejects writes", async () => {
     base,
     clock,
     random: new SeededRandom(1),
-    settings: engineSettings({}),
+    settings: resolveEngineSettings({}),
     metrics: noMetrics,
     warn: (message) => void warnings.push(message),
   });

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { preparedKind, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
+import { preparedTransactionPrefix, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
 import type { ShardPlanChange } from "../../src/sharding/shard-control.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
@@ -69,7 +69,7 @@ for (const seed of seeds(1, 30)) {
       await checkMapBalances(all, maps);
       for (let shard = 0; shard < all.doors; shard++) {
         const { tip } = must(all.leaderOf(shard)?.serving).engine.shardParts.shard;
-        assert.deepEqual(rowsWithPrefix(tip, preparedKind), []);
+        assert.deepEqual(rowsWithPrefix(tip, preparedTransactionPrefix), []);
       }
       const done = bank.transfers.filter(({ outcome }) => outcome === "done").length;
       t.diagnostic(`${done} of ${bank.transfers.length} done; ${JSON.stringify(bank.counts)}`);

@@ -7,7 +7,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { keySlot } from "../../src/base/crc16.ts";
-import { decisionKind, preparedKind, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
+import {
+  commitDecisionPrefix,
+  preparedTransactionPrefix,
+  rowsWithPrefix,
+} from "../../src/engine/layout/rows.ts";
 import { namespaceIdOfMapRow, allMapRows } from "../../src/models/zmap/rows.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
@@ -29,7 +33,7 @@ async function checkShards(all: SimulatedShards): Promise<void> {
   for (let shard = 0; shard < SHARDS; shard++) {
     const { tip } = all.engine(shard).shardParts.shard;
     assert.deepEqual(
-      [rowsWithPrefix(tip, preparedKind), rowsWithPrefix(tip, decisionKind)],
+      [rowsWithPrefix(tip, preparedTransactionPrefix), rowsWithPrefix(tip, commitDecisionPrefix)],
       [[], []],
     );
     assert.equal((await all.engine(shard).stats()).transactionsOpen, 0);

@@ -17,7 +17,7 @@ import type { EventInput, StoredEvent, TopicSettings } from "../../src/engine/ev
 import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
-import { engineSettings } from "../../src/engine/common/settings.ts";
+import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import type { Log, LogAppend, LogRecord, LogStats } from "../../src/log/log.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
@@ -60,7 +60,7 @@ export class EngineFixture {
     this.#newClock = clock ?? ((start) => new SimulatedClock(start));
     this.clock = this.#newClock(T0);
     this.log = new MemoryLog(recordBytesMax);
-    this.#settings = engineSettings({ retryBackoffMs: 1000, ...settings });
+    this.#settings = resolveEngineSettings({ retryBackoffMs: 1000, ...settings });
   }
 
   /** Starts a database with a topic "t". The database is closed when the test ends. */

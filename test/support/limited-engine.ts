@@ -1,7 +1,7 @@
 /** An in-memory database whose rate limits use a clock that the test advances manually. */
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
-import { engineSettings } from "../../src/engine/common/settings.ts";
+import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
@@ -24,7 +24,7 @@ export async function openLimitsTestEngine() {
     clock: new RealClock(),
     queryClock: time,
     random: new RealRandom(),
-    settings: engineSettings({}),
+    settings: resolveEngineSettings({}),
     metrics: noMetrics,
     warn: () => {},
     release: async () => {},

@@ -1,7 +1,7 @@
 /** An in-memory engine whose log can be delayed or made to fail. It uses real time by default. */
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
-import { engineSettings } from "../../src/engine/common/settings.ts";
+import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -19,7 +19,7 @@ export async function memoryEngine(
     clock,
     base: openMemoryTree(),
     random: new RealRandom(),
-    settings: engineSettings({}),
+    settings: resolveEngineSettings({}),
     metrics,
     warn,
     release: async () => {},

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
-import { engineSettings } from "../../src/engine/common/settings.ts";
+import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { NodeReplicas } from "../../src/sharding/copies/node-replicas.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
 import { Clients } from "../../src/protocols/clients.ts";
@@ -110,7 +110,7 @@ function follower(all: SimulatedShards, own: number): Pick<Copy, "engine" | "cat
   const engine = Engine.follow({
     ...parts,
     rows,
-    settings: engineSettings({}),
+    settings: resolveEngineSettings({}),
     metrics: noMetrics,
   });
   return {

@@ -14,7 +14,7 @@ import { peerName } from "../../src/cluster/roster.ts";
 import { shardNumbers, META_SHARD } from "../../src/cluster/slot-map.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
-import { engineSettings } from "../../src/engine/common/settings.ts";
+import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { LeaderReconciler } from "../../src/sharding/leader-reconciler.ts";
 import { ReplicaReconciler } from "../../src/sharding/replica-reconciler.ts";
 import { ShardControl } from "../../src/sharding/shard-control.ts";
@@ -183,7 +183,7 @@ export class Replica {
       leading,
       clock,
       random,
-      settings: engineSettings({ memtableBytes: 64_000 }),
+      settings: resolveEngineSettings({ memtableBytes: 64_000 }),
       metrics: noMetrics,
       warn: () => {},
       release: async () => {},

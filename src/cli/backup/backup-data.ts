@@ -11,7 +11,11 @@
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
-import { beginCopy, finishCopy, unfinishedLogPath } from "../../engine/backup/unfinished-copy.ts";
+import {
+  beginDirectoryCopy,
+  finishDirectoryCopy,
+  unfinishedLogPath,
+} from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -20,9 +24,9 @@ import { listRunFiles } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
 import { LiveLogCopier } from "./live-log-copier.ts";
-import type { RestoreParts } from "../../engine/backup/restore-backup.ts";
+import type { RestoreDependencies } from "../../engine/backup/restore-backup.ts";
 
-export interface BackupParts extends RestoreParts {
+export interface BackupParts extends RestoreDependencies {
   readonly clock: Clock;
   /**
    * Copies the newest commit of the base tree. Resolves with the index of the last log record in
@@ -47,13 +51,13 @@ export async function backupDataDirectory(
   if (directory === undefined && !(await disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
-  await beginCopy(disk, to);
+  await beginDirectoryCopy(disk, to);
   try {
     const copyRows = () => copyStore({ dataDir, to }, parts);
     const last = await (directory === undefined
       ? backupNode({ dataDir, to }, { ...parts, copyRows })
       : copyData({ dataDir, directory, to }, parts));
-    await finishCopy(disk, to);
+    await finishDirectoryCopy(disk, to);
     return last;
   } catch (error) {
     // Remove the partial backup; the target was empty before. Ignore a cleanup error, so that the

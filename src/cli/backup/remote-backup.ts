@@ -1,6 +1,6 @@
 /** Downloads a backup from a running server over HTTP. */
 import { CronosError } from "../../base/errors.ts";
-import type { BackupEnd } from "../../engine/backup/increment.ts";
+import type { BackupEndPosition } from "../../engine/backup/increment.ts";
 import { extractErrorMessage } from "../http-client-response.ts";
 import { HttpClient } from "../http-client.ts";
 import { resolveLogin, parseServerUrl } from "../http-target.ts";
@@ -15,7 +15,7 @@ const IDLE_TIMEOUT_MS = 300_000;
 /** Returns the backup as a byte stream. Rejects with UNAVAILABLE or PERMISSION_DENIED. */
 export async function downloadBackup(
   url: string,
-  since?: BackupEnd,
+  since?: BackupEndPosition,
 ): Promise<AsyncIterable<Uint8Array>> {
   const client = new HttpClient(url, { login: resolveLogin(parseServerUrl(url)) });
   const path = `/api/v1/backup${since === undefined ? "" : queryOf(since)}`;
@@ -36,7 +36,7 @@ export async function downloadBackup(
   );
 }
 
-function queryOf({ index, chain, further = [] }: BackupEnd): string {
+function queryOf({ index, chain, further = [] }: BackupEndPosition): string {
   const shards = further.map((each) => `${each.shard}:${each.index}:${each.chain}`).join(",");
   return `?since=${index}&checksum=${chain}${shards === "" ? "" : `&shards=${shards}`}`;
 }

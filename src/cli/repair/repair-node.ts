@@ -13,7 +13,7 @@ import { shardNumbers, META_SHARD } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
 import {
-  identityKey,
+  shardIdentityKey,
   slotMapKey,
   decodePlacement,
   readShardIdentity,
@@ -126,7 +126,7 @@ async function repairOtherShards(dataDir: string, parts: RepairParts): Promise<R
     }
     const amend = (tx: Transaction): void => {
       if (meta.database === undefined || readShardIdentity(tx) !== undefined) return;
-      tx.put(identityKey, encodeJsonRowValue({ database: meta.database, shard }));
+      tx.put(shardIdentityKey, encodeJsonRowValue({ database: meta.database, shard }));
     };
     reports.push(await repairShard({ dataDir, shard, amend }, parts));
   }

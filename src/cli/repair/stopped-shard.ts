@@ -1,6 +1,6 @@
 /** Opens the shard of a stopped database without an engine, so that no background work runs. */
 import { epoch } from "../../base/ids.ts";
-import { engineSettings } from "../../engine/common/settings.ts";
+import { resolveEngineSettings } from "../../engine/common/settings.ts";
 import { openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import type { Log } from "../../log/log.ts";
@@ -34,7 +34,7 @@ export async function withStoppedShard<T>(
     const tree = await options.openStore(`${dataDir}/store`);
     const base = options.isRewound === true ? new RewoundTree(tree, log.first) : tree;
     try {
-      const { memtableBytes: memtableBytesMax } = engineSettings({});
+      const { memtableBytes: memtableBytesMax } = resolveEngineSettings({});
       const settings = { epoch: epoch(log.headEpoch), groupCommit: true, memtableBytesMax };
       const shard = await Shard.open({ log, base, clock: options.clock, ...settings });
       try {

@@ -1,9 +1,9 @@
 /** Resets a user's password in a stopped database, for `cronosdb reset-password`. */
 import { CronosError } from "../../base/errors.ts";
 import { unrestrictedUserState } from "../../engine/auth/access.ts";
-import type { AccessState } from "../../engine/auth/access.ts";
+import type { StoredUserState } from "../../engine/auth/access.ts";
 import { toBinaryString } from "../../engine/auth/binary.ts";
-import { suppliedPassword } from "../../engine/auth/rules.ts";
+import { toSuppliedPassword } from "../../engine/auth/rules.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
 import { open } from "../../engine/open/open.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
@@ -47,13 +47,13 @@ export async function resetUserPassword(
           "It takes precedence over the new one: change or remove it before the next start",
       );
     }
-    const change = (before: AccessState | undefined): AccessState => {
+    const change = (before: StoredUserState | undefined): StoredUserState => {
       if (before === undefined) throw new CronosError("NOT_FOUND", `There is no user ${user}`);
       const rules = name === defaultUser ? unrestrictedUserState : {};
-      const passwords = [suppliedPassword(password).sha256];
+      const passwords = [toSuppliedPassword(password).sha256];
       return { ...before, ...rules, isOn: true, noPassword: false, passwords };
     };
-    await users.update(name, change, [suppliedPassword(password)]);
+    await users.update(name, change, [toSuppliedPassword(password)]);
     return password;
   } finally {
     await engine.close();

@@ -3,7 +3,7 @@
  * command that accepts it.
  */
 import { limitDefinitions, limitNames } from "../../engine/limits/limit-names.ts";
-import type { LimitName, SubjectKind } from "../../engine/limits/limit-names.ts";
+import type { LimitName, LimitSubjectKind } from "../../engine/limits/limit-names.ts";
 
 /** The type of a parameter, which selects its parser in read-arguments.ts. */
 export type ValueKind =
@@ -27,7 +27,7 @@ export interface Parameter {
 }
 
 /** The keyword for each kind of subject that can have limits. */
-export const limitSubjectKeywords: Readonly<Record<SubjectKind, string>> = {
+export const limitSubjectKeywords: Readonly<Record<LimitSubjectKind, string>> = {
   users: "user",
   keys: "key",
   namespaces: "namespace",

@@ -1,7 +1,11 @@
 /** Reads the numbers, strings and lengths of a Redis RDB file from a stream of chunks. */
 import { CronosError } from "../../base/errors.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
-import { invalidDumpError, RdbInput, TEXT_BYTES_MAX } from "../../models/keys/rdb/rdb-input.ts";
+import {
+  invalidDumpError,
+  RdbInput,
+  RDB_STRING_BYTES_MAX,
+} from "../../models/keys/rdb/rdb-input.ts";
 import type { RdbReader } from "../../models/keys/rdb/rdb-input.ts";
 import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
@@ -19,7 +23,7 @@ export class RdbStreamReader {
   }
 
   async bytes(count: number): Promise<Buffer> {
-    if (count > TEXT_BYTES_MAX) throw invalidDumpError(`it has a text of ${count} bytes`);
+    if (count > RDB_STRING_BYTES_MAX) throw invalidDumpError(`it has a text of ${count} bytes`);
     const held: Buffer[] = [];
     let missing = count;
     while (this.#part.length - this.#at < missing) {

@@ -10,7 +10,7 @@ import type { StreamPart } from "../../models/keys/rdb/value-parts.ts";
 import { writeCountersAndGroups, writeStreamNode } from "../../models/keys/rdb/write-stream.ts";
 import type { DumpedGroup } from "../../models/keys/rdb/write-stream.ts";
 import { lowestId } from "../../models/keys/streams/stream-id.ts";
-import { BLOCK_ENTRIES } from "../../models/keys/streams/stream.ts";
+import { BLOCK_ENTRIES_DEFAULT } from "../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../models/keys/streams/stream.ts";
 import type { PendingEntry } from "../../models/keys/streams/stream-rows.ts";
 import { KEY_PIECE_BYTES_MAX } from "./redis-keys.ts";
@@ -31,7 +31,7 @@ export class StreamEncoder {
       if (this.#length++ === 0) ids.firstId = part.id;
       ids.lastId = part.id;
       this.#bytes += bytesOfPart(part);
-      if (this.#entries.push(part) === BLOCK_ENTRIES || this.#bytes > KEY_PIECE_BYTES_MAX)
+      if (this.#entries.push(part) === BLOCK_ENTRIES_DEFAULT || this.#bytes > KEY_PIECE_BYTES_MAX)
         this.#endNode();
     } else if (part.kind === "stream") {
       if (part.lastId > ids.lastId) ids.lastId = part.lastId;

@@ -7,7 +7,7 @@ import { databaseId } from "../common/database-id.ts";
 import { readAllRows } from "./read-all-rows.ts";
 import type { EngineSettings } from "../common/settings.ts";
 
-export interface AdminParts {
+export interface AdminDependencies {
   readonly log: Log;
   readonly shard: Shard;
   readonly settings: Pick<EngineSettings, "nodeId" | "tickMs" | "wheelSize">;
@@ -18,9 +18,9 @@ export interface AdminParts {
 }
 
 export class AdminService implements AdminApi {
-  readonly #parts: AdminParts;
+  readonly #parts: AdminDependencies;
 
-  constructor(parts: AdminParts) {
+  constructor(parts: AdminDependencies) {
     this.#parts = parts;
   }
 

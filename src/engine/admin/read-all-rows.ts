@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { SliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
+import { TimeSliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
 
 /**
  * Reads all rows in time slices. Each slice calls `view` again, so that no old snapshot stays
@@ -15,14 +15,14 @@ export async function readAllRows(view: () => ReadView | undefined): Promise<boo
   for (let from: Key | undefined = ""; from !== undefined; await yieldToEventLoop()) {
     const rows = view();
     if (rows === undefined) return false;
-    from = readSlice(rows, from);
+    from = readRowsForTimeSlice(rows, from);
   }
   return true;
 }
 
 /** Reads rows for one time slice. Returns the key to resume from, or undefined at the end. */
-export function readSlice(rows: ReadView, from: Key): Key | undefined {
-  const slices = new SliceCounter();
+export function readRowsForTimeSlice(rows: ReadView, from: Key): Key | undefined {
+  const slices = new TimeSliceCounter();
   for (const [key, value] of rows.range(from, undefined)) {
     if (slices.isDone(value.length) && key !== from) return key;
   }

@@ -1,6 +1,6 @@
 /** An in-memory log of the most recent denied requests and failed logins, as shown by ACL LOG. */
 import type { WallTimeMs } from "../../base/ids.ts";
-import type { Denial } from "./access-request.ts";
+import type { AccessDenial } from "./access-request.ts";
 
 const ENTRIES_DEFAULT = 128;
 /** The upper bound for `lengthMax`. It is needed because each denial searches all entries. */
@@ -8,8 +8,8 @@ export const ACCESS_LOG_LENGTH_LIMIT = 10_000;
 /** Identical entries within this interval are merged into one. */
 const MERGE_WINDOW_MS = 60_000;
 
-export interface AccessLogEntry {
-  readonly reason: Denial["reason"] | "auth";
+export interface AccessDenialEntry {
+  readonly reason: AccessDenial["reason"] | "auth";
   readonly context: "toplevel" | "multi" | "lua";
   readonly object: string;
   readonly user: string;
@@ -18,23 +18,23 @@ export interface AccessLogEntry {
   readonly at: WallTimeMs;
 }
 
-export class AccessLog {
+export class AccessDenialLog {
   /** The maximum number of entries. A new value takes effect at the next denial. */
   lengthMax = ENTRIES_DEFAULT;
-  readonly #listeners: ((entry: AccessLogEntry) => void)[] = [];
-  #entries: { readonly entry: AccessLogEntry; readonly count: number }[] = [];
+  readonly #listeners: ((entry: AccessDenialEntry) => void)[] = [];
+  #entries: { readonly entry: AccessDenialEntry; readonly count: number }[] = [];
 
   /** The logged entries, newest first. */
-  get entries(): readonly { readonly entry: AccessLogEntry; readonly count: number }[] {
+  get entries(): readonly { readonly entry: AccessDenialEntry; readonly count: number }[] {
     return this.#entries;
   }
 
   /** Calls `listener` for every added entry, including duplicates that are merged. */
-  onEntry(listener: (entry: AccessLogEntry) => void): void {
+  onEntry(listener: (entry: AccessDenialEntry) => void): void {
     this.#listeners.push(listener);
   }
 
-  add(entry: AccessLogEntry): void {
+  add(entry: AccessDenialEntry): void {
     for (const listener of this.#listeners) listener(entry);
     const same = this.#entries.findIndex(({ entry: known }) => {
       return (

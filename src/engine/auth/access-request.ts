@@ -1,6 +1,6 @@
 /** The input and output types of a permission check. */
 import type { KeyRange } from "./key-range.ts";
-import type { KeyUse } from "./key-use.ts";
+import type { RequestedKeyAccess } from "./key-use.ts";
 
 /** Describes a command in the terms that ACL rules match against. */
 export interface RequestedCommand {
@@ -49,7 +49,7 @@ export interface AccessRequest extends RequestedCommand {
   readonly reads: boolean;
   readonly writes: boolean;
   /** Additional keys, each with its own access mode. */
-  readonly uses?: readonly KeyUse[];
+  readonly uses?: readonly RequestedKeyAccess[];
   readonly ranges?: readonly KeyRange[];
   readonly channels: readonly string[];
   /** True if `channels` contains patterns rather than channel names. */
@@ -70,13 +70,16 @@ export interface AccessRequest extends RequestedCommand {
 }
 
 /** Builds the request for a command that uses no key, channel or namespace. */
-export function commandRequest(command: string, categories: readonly string[]): AccessRequest {
+export function commandAccessRequest(
+  command: string,
+  categories: readonly string[],
+): AccessRequest {
   const nothing = { keys: [], channels: [], arePatterns: false, namespaces: [] };
   return { command, categories, reads: false, writes: false, ...nothing };
 }
 
 /** The reason a request was denied: the command, key, channel or namespace that is not allowed. */
-export interface Denial {
+export interface AccessDenial {
   readonly reason: "command" | "key" | "channel" | "namespace";
   readonly object: string;
   /** A suggestion for the error message, describing a request that would be allowed. */
@@ -84,6 +87,9 @@ export interface Denial {
 }
 
 /** Returns the word that an error message uses for the denied object, such as "key" or "topic". */
-export function deniedKind({ reason }: Denial, request: AccessRequest): Denial["reason"] | "topic" {
+export function deniedResourceKind(
+  { reason }: AccessDenial,
+  request: AccessRequest,
+): AccessDenial["reason"] | "topic" {
   return reason === "key" && request.keysAreTopics === true ? "topic" : reason;
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUserState } from "./access.ts";
+import { UserPermissions, newUserState } from "./access.ts";
 import type { AccessRequest } from "./access-request.ts";
-import { beginExclusiveRequest } from "./exclusive-request.ts";
+import { beginExclusiveAccessRequest } from "./exclusive-request.ts";
 import { applyRule, joinSelectors } from "./rules.ts";
 
 const names = {
@@ -27,10 +27,10 @@ const get: AccessRequest = {
 };
 
 function reason(rules: string, request: Partial<AccessRequest>): string {
-  return new Access(stateOf(rules)).denial({ ...get, ...request })?.reason ?? "none";
+  return new UserPermissions(stateOf(rules)).denial({ ...get, ...request })?.reason ?? "none";
 }
 
-test("Access.denial: the last rule that names a command decides", () => {
+test("UserPermissions.denial: the last rule that names a command decides", () => {
   assert.equal(reason("~* +@all -get", {}), "command");
   assert.equal(reason("~* -get +@read", {}), "none");
   assert.equal(reason("~* +@read -get", {}), "command");
@@ -39,15 +39,15 @@ test("Access.denial: the last rule that names a command decides", () => {
   assert.equal(reason("~* +config|get", { command: "config|set", categories: [] }), "command");
 });
 
-test("Access.denial: earlier checks with the same command name do not affect the result", () => {
-  const access = new Access(stateOf("~* +@all -@admin"));
+test("UserPermissions.denial: earlier checks with the same command name do not affect the result", () => {
+  const access = new UserPermissions(stateOf("~* +@all -@admin"));
   const asked = [["read"], ["read", "admin"], ["read"]].map((categories) => {
     return access.denial({ ...get, categories })?.reason;
   });
   assert.deepEqual(asked, [undefined, "command", undefined]);
 });
 
-test("Access.denial: key patterns allow reads, writes or both", () => {
+test("UserPermissions.denial: key patterns allow reads, writes or both", () => {
   assert.equal(reason("+@all ~a*", { keys: ["a1", "b"] }), "key");
   assert.equal(reason("+@all %R~a*", {}), "none");
   assert.equal(reason("+@all %R~a*", { reads: false, writes: true }), "key");
@@ -56,37 +56,37 @@ test("Access.denial: key patterns allow reads, writes or both", () => {
   assert.equal(reason("+@all %RW~a*", { reads: true, writes: true }), "none");
 });
 
-test("Access.denial: channels match by glob, but channel patterns must match literally", () => {
+test("UserPermissions.denial: channels match by glob, but channel patterns must match literally", () => {
   assert.equal(reason("+@all ~* &news.*", { channels: ["news.a"] }), "none");
   assert.equal(reason("+@all ~* &news.*", { channels: ["other"] }), "channel");
   assert.equal(reason("+@all ~* &news.*", { channels: ["news.*"], arePatterns: true }), "none");
   assert.equal(reason("+@all ~* &news.*", { channels: ["news.a*"], arePatterns: true }), "channel");
 });
 
-test("Access.denial: a user is limited to the namespaces of the ns: rules", () => {
+test("UserPermissions.denial: a user is limited to the namespaces of the ns: rules", () => {
   assert.equal(reason("+@all ~*", { namespaces: ["tenants.a"] }), "namespace");
   assert.equal(reason("+@all ~* ns:tenants.*", { namespaces: ["tenants.a"] }), "none");
   assert.equal(reason("+@all ~* resetnamespaces", {}), "namespace");
 });
 
-test("Access is unrestricted only if every permission is granted", () => {
+test("UserPermissions is unrestricted only if every permission is granted", () => {
   const all = "+@all ~* &* ns:*";
-  assert.equal(new Access(stateOf(all)).isUnrestricted, true);
+  assert.equal(new UserPermissions(stateOf(all)).isUnrestricted, true);
   for (const less of ["-get", "resetkeys", "resetchannels", "resetnamespaces"]) {
-    assert.equal(new Access(stateOf(`${all} ${less}`)).isUnrestricted, false);
+    assert.equal(new UserPermissions(stateOf(`${all} ${less}`)).isUnrestricted, false);
   }
   const stored = (commands: string) => {
-    return new Access({ ...stateOf(all), commands: commands.split(" ") }).isUnrestricted;
+    return new UserPermissions({ ...stateOf(all), commands: commands.split(" ") }).isUnrestricted;
   };
   assert.equal(stored("+@all +get"), true);
   assert.equal(stored("+@all -debug -@geo"), true);
   const withoutScripts = { ...stateOf(all), commands: ["+@all", "-@scripting"] };
-  const { isUnrestricted, isAdministrator } = new Access(withoutScripts);
+  const { isUnrestricted, isAdministrator } = new UserPermissions(withoutScripts);
   assert.deepEqual([isUnrestricted, isAdministrator], [false, true]);
   assert.equal(stored("+get +@read"), false);
 });
 
-test("Access.denial: a single rule set must allow the whole request", () => {
+test("UserPermissions.denial: a single rule set must allow the whole request", () => {
   const cases: readonly (readonly [string, Partial<AccessRequest>, string | undefined])[] = [
     ["(+get ~a)", {}, undefined],
     ["+@all -get ~* (+get ~a)", {}, undefined],
@@ -102,32 +102,34 @@ test("Access.denial: a single rule set must allow the whole request", () => {
     ["(+@read) (+@write)", { categories: [], amountsTo: [["read"], ["write"]] }, "command get"],
   ];
   for (const [rules, request, expected] of cases) {
-    const denial = new Access(stateOf(rules)).denial({ ...get, ...request });
+    const denial = new UserPermissions(stateOf(rules)).denial({ ...get, ...request });
     assert.equal(denial && `${denial.reason} ${denial.object}`, expected, rules);
   }
 });
 
-test("Access.denial: the set that allows BEGIN EXCLUSIVE must allow BEGIN", () => {
+test("UserPermissions.denial: the set that allows BEGIN EXCLUSIVE must allow BEGIN", () => {
   const isAllowed = (...selectors: readonly (readonly string[])[]): boolean => {
     const sets = selectors.map((commands) => ({ commands, keys: [], channels: [] }));
     return (
-      new Access({ ...newUserState, selectors: sets }).denial(beginExclusiveRequest) === undefined
+      new UserPermissions({ ...newUserState, selectors: sets }).denial(
+        beginExclusiveAccessRequest,
+      ) === undefined
     );
   };
   assert.equal(isAllowed(["+begin"], ["+@dangerous"]), false);
   assert.equal(isAllowed(["+begin", "+@dangerous"]), true);
 });
 
-test("Access.readableRangeAround: patterns apply only in rule sets that allow the command", () => {
-  const around = (rules: string) => new Access(stateOf(rules)).readableRangeAround("ab");
+test("UserPermissions.readableRangeAround: patterns apply only in rule sets that allow the command", () => {
+  const around = (rules: string) => new UserPermissions(stateOf(rules)).readableRangeAround("ab");
   assert.deepEqual(around("+@read ~ab (+get ~*)"), { begin: "ab", end: "ab\0" });
   assert.deepEqual(around("~* (+@read ~ab*) (+@read ~a*)"), { begin: "a", end: "b" });
 });
 
-test("Access: a selector that allows everything applies within the user's namespaces", () => {
-  assert.equal(new Access(stateOf("ns:* (+@all ~* &*)")).isUnrestricted, true);
+test("UserPermissions: a selector that allows everything applies within the user's namespaces", () => {
+  assert.equal(new UserPermissions(stateOf("ns:* (+@all ~* &*)")).isUnrestricted, true);
   for (const rules of ["(+@all ~* &*)", "ns:* +@all ~* (&*)"]) {
-    const { isUnrestricted, isAdministrator } = new Access(stateOf(rules));
+    const { isUnrestricted, isAdministrator } = new UserPermissions(stateOf(rules));
     assert.deepEqual([isUnrestricted, isAdministrator], [false, false], rules);
   }
 });

@@ -22,11 +22,11 @@ import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import { isNoOpRule, wasNoOpRule } from "./absent-commands.ts";
-import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
+import { isNoOpRule, isOrWasNoOpRule } from "./absent-commands.ts";
+import type { AccessRequest, AccessDenial, RequestedCommand } from "./access-request.ts";
 import { rangeCovers } from "./key-range.ts";
 import type { KeyRange } from "./key-range.ts";
-import type { KeyUse } from "./key-use.ts";
+import type { RequestedKeyAccess } from "./key-use.ts";
 import { isSameRole, RolePermissions } from "./roles.ts";
 import type { Role } from "./roles.ts";
 import { RuleSet } from "./rule-set.ts";
@@ -45,7 +45,7 @@ export interface SeriesPermissions {
 }
 
 /** The stored state of a user. */
-export interface AccessState extends AclRules {
+export interface StoredUserState extends AclRules {
   readonly isOn: boolean;
   /** If true, any password is accepted. */
   readonly noPassword: boolean;
@@ -72,7 +72,7 @@ export interface AccessState extends AclRules {
   readonly series?: SeriesPermissions;
 }
 
-export const newUserState: AccessState = Object.freeze({
+export const newUserState: StoredUserState = Object.freeze({
   isOn: false,
   noPassword: false,
   passwords: [],
@@ -83,7 +83,7 @@ export const newUserState: AccessState = Object.freeze({
 });
 
 /** The initial state of the default user: all permissions and no password. */
-export const unrestrictedUserState: AccessState = Object.freeze({
+export const unrestrictedUserState: StoredUserState = Object.freeze({
   isOn: true,
   noPassword: true,
   passwords: [],
@@ -98,26 +98,26 @@ export const unrestrictedUserState: AccessState = Object.freeze({
  */
 const getKey: RequestedCommand = { command: "zgetkey", categories: ["read", "zmap", "fast"] };
 
-export class Access {
-  readonly state: AccessState;
+export class UserPermissions {
+  readonly state: StoredUserState;
   /** True if every request is allowed, so that permission checks can be skipped. */
   readonly isUnrestricted: boolean;
   /**
    * True if the user has no restrictions, apart from rules that had no effect in earlier CronosDB
-   * versions. See wasNoOpRule().
+   * versions. See isOrWasNoOpRule().
    */
   readonly isAdministrator: boolean;
   readonly roles: RolePermissions;
   /** The user's root rules, followed by the selectors. */
   readonly #sets: readonly RuleSet[];
 
-  constructor(state: AccessState) {
+  constructor(state: StoredUserState) {
     this.state = state;
     this.#sets = ruleSetsOf(state).map((rules) => new RuleSet(rules));
     this.roles = new RolePermissions(state.roles ?? []);
     const everywhere = state.namespaces.includes("*") ? this.#sets : [];
     this.isUnrestricted = everywhere.some((set) => set.allowsAll(isNoOpRule));
-    this.isAdministrator = everywhere.some((set) => set.allowsAll(wasNoOpRule));
+    this.isAdministrator = everywhere.some((set) => set.allowsAll(isOrWasNoOpRule));
   }
 
   /**
@@ -125,7 +125,7 @@ export class Access {
    * command is the reason only if no rule set allows it. Otherwise the reason comes from the rule
    * set that passed the most checks.
    */
-  denial(request: AccessRequest): Denial | undefined {
+  denial(request: AccessRequest): AccessDenial | undefined {
     if (this.isUnrestricted || this.roles.allows(request)) return undefined;
     const { command, formOf } = request;
     const sets = this.#sets.filter((set) => {
@@ -152,7 +152,7 @@ export class Access {
    * Returns true if any rule set allows this access to the key. That is enough to reveal the key's
    * name, but not its value.
    */
-  mayUse(use: KeyUse): boolean {
+  mayUse(use: RequestedKeyAccess): boolean {
     return this.#sets.some((set) => set.mayUse(use));
   }
 
@@ -197,8 +197,13 @@ export class Access {
     return this.#sets.length === 1 ? this.#sets : this.#sets.filter((set) => set.mayRun(command));
   }
 
-  #namespaceDenial({ namespaces, below = [], listed, inOne }: AccessRequest): Denial | undefined {
-    const denied = (object: string): Denial => ({ reason: "namespace", object });
+  #namespaceDenial({
+    namespaces,
+    below = [],
+    listed,
+    inOne,
+  }: AccessRequest): AccessDenial | undefined {
+    const denied = (object: string): AccessDenial => ({ reason: "namespace", object });
     if (inOne !== undefined && !this.state.namespaces.includes("*")) {
       return { ...denied("*"), hint: `${inOne} applies to a single namespace` };
     }
@@ -211,16 +216,19 @@ export class Access {
 }
 
 /** Returns the user's root rules, followed by the selectors. */
-export function ruleSetsOf(state: AccessState): readonly AclRules[] {
+export function ruleSetsOf(state: StoredUserState): readonly AclRules[] {
   return [state, ...(state.selectors ?? [])];
 }
 
 /** Returns a copy of the user's state with its roles replaced by `all`, without duplicates. */
-export function withRoles({ roles: _, ...state }: AccessState, all: readonly Role[]): AccessState {
+export function withRoles(
+  { roles: _, ...state }: StoredUserState,
+  all: readonly Role[],
+): StoredUserState {
   const roles = all.filter((role, at) => all.findIndex((each) => isSameRole(each, role)) === at);
   return roles.length === 0 ? state : { ...state, roles };
 }
 
-export function withoutSelectors({ selectors: _, ...state }: AccessState): AccessState {
+export function withoutSelectors({ selectors: _, ...state }: StoredUserState): StoredUserState {
   return state;
 }

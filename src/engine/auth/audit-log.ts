@@ -40,7 +40,7 @@ export interface AuditEntry {
   readonly detail?: string | undefined;
 }
 
-export interface Actor {
+export interface AuditActor {
   /** The user name as a binary string. */
   readonly name: string;
   /** True if the change was made by a person in the web console rather than by a program. */
@@ -72,7 +72,7 @@ export class AuditLog {
    * Records an entry and resolves when it is durable. Never rejects, because the audited change has
    * already been made.
    */
-  async record(actor: Actor, entry: AuditEntry): Promise<void> {
+  async record(actor: AuditActor, entry: AuditEntry): Promise<void> {
     if (actor.isAtConsole !== true && this.#isRepeated(`${actor.name} ${entry.operation}`)) return;
     const user = Buffer.from(actor.name, "latin1").toString("utf8");
     const ids = entry.ids?.slice(0, IDS_MAX).map(truncate);

@@ -4,7 +4,7 @@
  */
 import { globMatches } from "../../base/glob.ts";
 import { ruleSetsOf } from "./access.ts";
-import type { Access } from "./access.ts";
+import type { UserPermissions } from "./access.ts";
 
 const EXAMPLES_MAX = 64;
 
@@ -12,7 +12,7 @@ const EXAMPLES_MAX = 64;
  * Returns binary strings: for each rule set, one name per key access mode and one channel name. The
  * result is never empty.
  */
-export function samplePermittedNames({ state }: Access): readonly string[] {
+export function samplePermittedNames({ state }: UserPermissions): readonly string[] {
   const patterns = ruleSetsOf(state).flatMap(({ keys, channels }) => [
     keys.find(({ read, write }) => read && write)?.pattern,
     keys.find(({ read, write }) => read && !write)?.pattern,
@@ -20,7 +20,7 @@ export function samplePermittedNames({ state }: Access): readonly string[] {
     channels[0],
   ]);
   const names = patterns.flatMap((pattern) =>
-    pattern === undefined ? [] : [exampleMatching(pattern)],
+    pattern === undefined ? [] : [sampleNameForPattern(pattern)],
   );
   return [...new Set([...names, "x"])].slice(0, EXAMPLES_MAX);
 }
@@ -29,7 +29,7 @@ export function samplePermittedNames({ state }: Access): readonly string[] {
 const characters = Array.from({ length: 256 }, (_, at) => String.fromCharCode((at + 120) % 256));
 
 /** Returns a string that matches the glob pattern, if such a string exists. */
-export function exampleMatching(pattern: string): string {
+export function sampleNameForPattern(pattern: string): string {
   return pattern.replaceAll(/\\[^]|\[(?:\\[^]|[^\]])*\]?|[*?]/g, (part) => {
     return characters.find((character) => globMatches(part, character)) ?? "";
   });

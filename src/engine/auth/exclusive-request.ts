@@ -3,14 +3,14 @@
  * writes, so it is in the category @dangerous, and `+begin` or `+@transaction` is not enough.
  */
 import type { AccessRequest } from "./access-request.ts";
-import { commandRequest } from "./access-request.ts";
+import { commandAccessRequest } from "./access-request.ts";
 
-export const beginRequest = commandRequest("begin", ["transaction", "fast"]);
+export const beginAccessRequest = commandAccessRequest("begin", ["transaction", "fast"]);
 
-export const beginExclusiveRequest: AccessRequest = {
-  ...beginRequest,
+export const beginExclusiveAccessRequest: AccessRequest = {
+  ...beginAccessRequest,
   command: "begin|exclusive",
   categories: ["dangerous"],
   needsOwnRule: true,
-  formOf: beginRequest,
+  formOf: beginAccessRequest,
 };

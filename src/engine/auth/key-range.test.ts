@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rangeCovers, rangeHint, rangeOfPattern, formatKeyRange } from "./key-range.ts";
+import { rangeCovers, allowedRangesHint, rangeOfPattern, formatKeyRange } from "./key-range.ts";
 
 const patterns: readonly (readonly [pattern: string, range: object | undefined])[] = [
   ["*", { begin: "", end: undefined }],
@@ -40,11 +40,11 @@ test("covers: the outer range must contain the whole inner range", () => {
   }
 });
 
-test("rangeHint and formatKeyRange describe the allowed and the requested range", () => {
+test("allowedRangesHint and formatKeyRange describe the allowed and the requested range", () => {
   const allowed = ["b*", "team:*", "x*", "\xff*"].flatMap((each) => rangeOfPattern(each) ?? []);
-  assert.equal(rangeHint([]), "a range needs a pattern of the form prefix*");
+  assert.equal(allowedRangesHint([]), "a range needs a pattern of the form prefix*");
   assert.equal(
-    rangeHint(allowed),
+    allowedRangesHint(allowed),
     "a range must be within b* (from b to before c) or team:* (from team: to before team;) or " +
       "x* (from x to before y) …",
   );

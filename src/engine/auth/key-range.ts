@@ -34,7 +34,7 @@ export function rangeCovers(outer: KeyRange, inner: KeyRange): boolean {
 }
 
 /** Builds the error hint for a denied range, which lists the ranges that are allowed. */
-export function rangeHint(allowed: readonly PrefixRange[]): string {
+export function allowedRangesHint(allowed: readonly PrefixRange[]): string {
   if (allowed.length === 0) return "a range needs a pattern of the form prefix*";
   const shown = allowed.slice(0, SHOWN_MAX).map(({ begin, end }) => {
     return `${begin}* (from ${begin} to before ${end ?? "the end"})`;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyUses } from "./key-use.ts";
+import { keyAccessesOfCommand } from "./key-use.ts";
 import type { KeyAccessCommand } from "./key-use.ts";
 
 /** The result shows the read (R) and write (W) access to each of three keys. */
@@ -20,9 +20,9 @@ const commands: readonly (readonly [command: KeyAccessCommand, uses: string])[] 
   [{ name: "bitop", writes: true }, "W R R"],
 ];
 
-test("keyUses: each key requires the access mode that the command uses", () => {
+test("keyAccessesOfCommand: each key requires the access mode that the command uses", () => {
   for (const [command, expected] of commands) {
-    const uses = keyUses(command, ["a", "b", "c"]);
+    const uses = keyAccessesOfCommand(command, ["a", "b", "c"]);
     const shown = uses.map(({ reads, writes }) => `${reads ? "R" : ""}${writes ? "W" : ""}` || "-");
     assert.equal(shown.join(" "), expected, command.name);
     assert.deepEqual(

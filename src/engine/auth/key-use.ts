@@ -5,7 +5,7 @@
  */
 import type { Key } from "../../base/key.ts";
 
-export interface KeyUse {
+export interface RequestedKeyAccess {
   readonly key: Key;
   readonly reads: boolean;
   readonly writes: boolean;
@@ -41,7 +41,7 @@ const metadataCommands: ReadonlySet<string> = new Set(
   ).split(" "),
 );
 
-type Use = Omit<KeyUse, "key">;
+type Use = Omit<RequestedKeyAccess, "key">;
 const read: Use = { reads: true, writes: false };
 const write: Use = { reads: false, writes: true };
 const neither: Use = { reads: false, writes: false };
@@ -69,7 +69,10 @@ const useByPosition: ReadonlyMap<string, readonly [first: Use, others: Use]> = n
   ["bitop", [write, read]],
 ]);
 
-export function keyUses(command: KeyAccessCommand, keys: readonly Key[]): readonly KeyUse[] {
+export function keyAccessesOfCommand(
+  command: KeyAccessCommand,
+  keys: readonly Key[],
+): readonly RequestedKeyAccess[] {
   if (command.name === "sort") {
     return keys.map((key, at) => ({ key, ...(at > 0 && at === keys.length - 1 ? write : read) }));
   }

@@ -3,10 +3,10 @@
  * categories. All users share the libraries, and a function runs with its caller's permissions. The
  * author must therefore already have access to all data; `+@write` or `+@scripting` is not enough.
  */
-import { commandRequest } from "./access-request.ts";
+import { commandAccessRequest } from "./access-request.ts";
 import type { AccessRequest } from "./access-request.ts";
 
-export function functionLibraryRequest(command: string): AccessRequest {
+export function functionLibraryAccessRequest(command: string): AccessRequest {
   const allData = { ranges: [{}], reads: true, writes: true, inOne: "EVAL" };
-  return { ...commandRequest(command, ["admin", "dangerous"]), ...allData };
+  return { ...commandAccessRequest(command, ["admin", "dangerous"]), ...allData };
 }

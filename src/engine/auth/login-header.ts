@@ -5,12 +5,12 @@
  */
 const mark = "\0";
 
-export function loginHeader(token: string): string {
+export function encodeLoginHeader(token: string): string {
   return mark + token;
 }
 
 /** Returns the login token in the header, or undefined if it is an ordinary header. */
-export function loginTokenIn(header: string | undefined): string | undefined {
+export function loginTokenFromHeader(header: string | undefined): string | undefined {
   return header?.startsWith(mark) === true ? header.slice(mark.length) : undefined;
 }
 

@@ -18,7 +18,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { AccessState } from "./access.ts";
+import type { StoredUserState } from "./access.ts";
 
 export const loginPrefix: Key = "O\x01";
 export const LOGIN_TTL_MS = 24 * 3_600_000;
@@ -40,11 +40,11 @@ interface LoginRow {
   readonly origin?: string | undefined;
 }
 
-export interface Login extends Omit<LoginRow, "stamp"> {
+export interface LoginSession extends Omit<LoginRow, "stamp"> {
   readonly token: string;
 }
 
-export interface LoginsParts {
+export interface LoginStoreDependencies {
   readonly shard: Shard;
   readonly random: Random;
   readonly clock: Pick<Clock, "now">;
@@ -55,17 +55,17 @@ export interface LoginsParts {
   readonly passwordsOf: (user: string) => string | undefined;
 }
 
-export class Logins {
-  readonly #parts: LoginsParts;
+export class LoginSessionStore {
+  readonly #parts: LoginStoreDependencies;
   /** Changes that have not been written to the log. An undefined value marks a revoked login. */
   readonly #unstored = new Map<Key, LoginRow | undefined>();
 
-  constructor(parts: LoginsParts) {
+  constructor(parts: LoginStoreDependencies) {
     this.#parts = parts;
   }
 
   /** Creates a login. The caller must have verified the user's password. */
-  async begin(user: string, origin: string | undefined): Promise<Login> {
+  async begin(user: string, origin: string | undefined): Promise<LoginSession> {
     const { random, clock, passwordsOf } = this.#parts;
     const parts = [Buffer.from(user, "latin1"), Buffer.from(random.bytes(SECRET_BYTES))];
     const token = parts.map((bytes) => bytes.toString("base64url")).join(".");
@@ -77,7 +77,7 @@ export class Logins {
   }
 
   /** Returns the token's login, or undefined if it is unknown, expired or revoked. */
-  find(token: string): Login | undefined {
+  find(token: string): LoginSession | undefined {
     const { shard, clock, passwordsOf } = this.#parts;
     const key = keyOf(token);
     const stored = this.#unstored.has(key) ? undefined : shard.tip.get(key);
@@ -157,7 +157,7 @@ const loginsEnd = keyAfterPrefix(loginPrefix);
 /**
  * Returns true if the two states differ in their passwords or in whether a password is required.
  */
-export function passwordsDiffer(a: AccessState, b: AccessState): boolean {
+export function passwordsDiffer(a: StoredUserState, b: StoredUserState): boolean {
   return a.noPassword !== b.noPassword || String(a.passwords) !== String(b.passwords);
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUserState } from "./access.ts";
+import { UserPermissions, newUserState } from "./access.ts";
 import { consumerAccessRequests } from "../operations/guarded-events.ts";
 import { hasLostPermission, keepsAllPermissions } from "./lost-permissions.ts";
 import { applyRule, joinSelectors } from "./rules.ts";
@@ -13,7 +13,7 @@ function change(before: string, more: string) {
     return joined.reduce((each, rule) => applyRule(each, rule, names), state);
   };
   const old = apply(newUserState, before);
-  const access = new Access(apply(old, more));
+  const access = new UserPermissions(apply(old, more));
   return { account: { name: "bob", access, refused: () => {} }, isDeleted: false, before: old };
 }
 

@@ -3,7 +3,7 @@
  * transactions depend on.
  */
 import type { AccessRequest } from "./access-request.ts";
-import { Access, ruleSetsOf } from "./access.ts";
+import { UserPermissions, ruleSetsOf } from "./access.ts";
 import { isSameRole } from "./roles.ts";
 import type { AclRules } from "./rule-set.ts";
 import type { UserChange } from "./users.ts";
@@ -13,7 +13,7 @@ export function hasLostPermission(
   { account, before }: UserChange,
   requests: readonly AccessRequest[],
 ): boolean {
-  const old = new Access(before);
+  const old = new UserPermissions(before);
   return requests.some((request) => {
     return old.denial(request) === undefined && account.access.denial(request) !== undefined;
   });

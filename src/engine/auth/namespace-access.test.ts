@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUserState } from "./access.ts";
+import { UserPermissions, newUserState } from "./access.ts";
 import { homeNamespace, namespacePermissions, permittedNamespaces } from "./namespace-access.ts";
 
 const below = (path: string): readonly string[] => [`${path}.x`, `${path}.x.y`];
@@ -25,7 +25,7 @@ test("namespacePermissions: changing a namespace requires access to all its desc
 });
 
 test("permittedNamespaces omits namespaces that the user may not access", () => {
-  const access = new Access({ ...newUserState, namespaces: ["a", "b.c", "\xc3\xbc"] });
+  const access = new UserPermissions({ ...newUserState, namespaces: ["a", "b.c", "\xc3\xbc"] });
   assert.deepEqual(permittedNamespaces(["a", "b", "\u00fc"], undefined, access), ["a", "\u00fc"]);
   assert.deepEqual(permittedNamespaces(["a", "c"], "b", access), ["c"]);
   assert.deepEqual(permittedNamespaces(["a", "b"], undefined, undefined), ["a", "b"]);
@@ -33,6 +33,6 @@ test("permittedNamespaces omits namespaces that the user may not access", () => 
 
 test("homeNamespace defaults to global and is decoded as UTF-8", () => {
   assert.equal(homeNamespace(undefined), "global");
-  assert.equal(homeNamespace(new Access(newUserState)), "global");
-  assert.equal(homeNamespace(new Access({ ...newUserState, home: "\xc3\xbc" })), "\u00fc");
+  assert.equal(homeNamespace(new UserPermissions(newUserState)), "global");
+  assert.equal(homeNamespace(new UserPermissions({ ...newUserState, home: "\xc3\xbc" })), "\u00fc");
 });

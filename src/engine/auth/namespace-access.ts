@@ -4,7 +4,7 @@
  */
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { AccessRequest } from "./access-request.ts";
-import type { Access } from "./access.ts";
+import type { UserPermissions } from "./access.ts";
 import { toBinaryString } from "./binary.ts";
 
 /** Returns the full names of a namespace's descendants, including removed ones. */
@@ -51,7 +51,7 @@ function* oldAndNewNames(
 export function permittedNamespaces(
   names: readonly string[],
   path: string | undefined,
-  access: Access | undefined,
+  access: UserPermissions | undefined,
 ): readonly string[] {
   if (access === undefined || access.isUnrestricted) return names;
   const start = path === undefined ? "" : `${path}.`;
@@ -59,7 +59,7 @@ export function permittedNamespaces(
 }
 
 /** Returns the namespace that the user's requests use when they do not specify one. */
-export function homeNamespace(access: Access | undefined): string {
+export function homeNamespace(access: UserPermissions | undefined): string {
   const home = access?.state.home;
   return home === undefined ? globalNamespace.name : Buffer.from(home, "latin1").toString("utf8");
 }

@@ -2,8 +2,8 @@
  * Restricts a user's permissions to reading, for web pages with read-only access. Any command that
  * is not known to be read-only is denied, so a new command is never exposed by accident.
  */
-import type { AccessRequest, Denial } from "./access-request.ts";
-import { Access } from "./access.ts";
+import type { AccessRequest, AccessDenial } from "./access-request.ts";
+import { UserPermissions } from "./access.ts";
 import type { Account } from "./users.ts";
 
 export const readOnlyHint = "this page may only read";
@@ -21,10 +21,10 @@ const readOnlyCommands = new RegExp(
   ].join("|")})$`,
 );
 
-export class ReadOnlyAccess extends Access {
+export class ReadOnlyAccess extends UserPermissions {
   override readonly isUnrestricted = false;
 
-  override denial(request: AccessRequest): Denial | undefined {
+  override denial(request: AccessRequest): AccessDenial | undefined {
     const { command, categories, writes } = request;
     const isReading = categories.includes("read") || readOnlyCommands.test(command);
     if (isReading && !writes) return super.denial(request);

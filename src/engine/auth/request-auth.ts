@@ -4,9 +4,9 @@
  * password.
  */
 import { CronosError } from "../../base/errors.ts";
-import { deniedKind } from "./access-request.ts";
-import type { AccessRequest, Denial } from "./access-request.ts";
-import { loginTokenIn, userOfToken } from "./login-header.ts";
+import { deniedResourceKind } from "./access-request.ts";
+import type { AccessRequest, AccessDenial } from "./access-request.ts";
+import { loginTokenFromHeader, userOfToken } from "./login-header.ts";
 import { defaultUser } from "./users.ts";
 import type { Account, Users } from "./users.ts";
 
@@ -21,7 +21,7 @@ function credentialsIn(header: string): { name: string; password: string } | und
 
 /** Returns the user name in an `authorization` header, without verifying it. */
 export function userNameInHeader(header: string | undefined): string {
-  const token = loginTokenIn(header);
+  const token = loginTokenFromHeader(header);
   if (token !== undefined) return userOfToken(token);
   return header === undefined ? defaultUser : (credentialsIn(header)?.name ?? "");
 }
@@ -45,7 +45,7 @@ export function accountForHeader(users: Users, header: string | undefined): Acco
     const { isOn, noPassword } = users.default.access.state;
     return isOn && noPassword ? users.default : undefined;
   }
-  const token = loginTokenIn(header);
+  const token = loginTokenFromHeader(header);
   if (token !== undefined) return users.logins.find(token) && users.find(userOfToken(token));
   const credentials = credentialsIn(header);
   return credentials && users.authenticate(credentials.name, credentials.password);
@@ -72,13 +72,13 @@ export function authenticateHeader(users: Users, header?: string, client?: strin
 /** Throws PERMISSION_DENIED unless the account's rules allow the request. */
 export function requireAccess(account: Account, request: AccessRequest): void {
   const denial = account.access.denial(request);
-  if (denial !== undefined) refuseAccess(account, denial, deniedKind(denial, request));
+  if (denial !== undefined) throwAccessDenied(account, denial, deniedResourceKind(denial, request));
 }
 
 /**
  * Logs the denial and throws PERMISSION_DENIED. `kind` is the message's word for the denied object.
  */
-export function refuseAccess(account: Account, denial: Denial, kind: string): never {
+export function throwAccessDenied(account: Account, denial: AccessDenial, kind: string): never {
   account.refused(denial);
   const { reason, object, hint } = denial;
   const text = (latin1: string): string => Buffer.from(latin1, "latin1").toString("utf8");

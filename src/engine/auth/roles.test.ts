@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { commandRequest } from "./access-request.ts";
-import { Access, newUserState } from "./access.ts";
+import { commandAccessRequest } from "./access-request.ts";
+import { UserPermissions, newUserState } from "./access.ts";
 import { applyRule, describeAccess } from "./rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
@@ -10,9 +10,9 @@ const userOf = (rules: string) => {
 };
 
 test("a role applies to its namespace alone, and does not widen the user's own rules", () => {
-  const access = new Access(userOf("+set ~* role:read@a role:dbOwner@b"));
+  const access = new UserPermissions(userOf("+set ~* role:read@a role:dbOwner@b"));
   const may = (command: string, category: string, namespaces: readonly string[], more = {}) => {
-    const request = { ...commandRequest(command, [category]), namespaces, ...more };
+    const request = { ...commandAccessRequest(command, [category]), namespaces, ...more };
     return access.denial(request) === undefined;
   };
   const everywhere = [["a"], ["b"], ["global"], ["a.x"], ["b", "c"]];

@@ -23,7 +23,7 @@ export const statisticsRule = "+role.statistics";
 /** Allows replica set commands, but no other server information. */
 export const replicaSetRule = "+role.replicaset";
 /** Allows user management commands, within the limits of protocols/mongo/login/user-admin.ts. */
-export const usersRule = "+role.users";
+export const userManagementRule = "+role.users";
 /**
  * The action of renaming a collection into another namespace, where its documents may become
  * readable.
@@ -51,7 +51,7 @@ const databaseRoles: ReadonlyMap<string, string> = new Map([
   ["readWrite", readWrite],
   ["dbAdmin", dbAdmin],
   ["dbOwner", "+@all -@admin"],
-  ["userAdmin", usersRule],
+  ["userAdmin", userManagementRule],
   ["enableSharding", "-@all"],
 ]);
 

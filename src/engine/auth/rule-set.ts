@@ -3,10 +3,10 @@
  * The last command rule that matches a command decides whether it is allowed.
  */
 import { globMatches } from "../../base/glob.ts";
-import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
-import { rangeCovers, rangeHint, rangeOfPattern, formatKeyRange } from "./key-range.ts";
+import type { AccessRequest, AccessDenial, RequestedCommand } from "./access-request.ts";
+import { rangeCovers, allowedRangesHint, rangeOfPattern, formatKeyRange } from "./key-range.ts";
 import type { PrefixRange } from "./key-range.ts";
-import type { KeyUse } from "./key-use.ts";
+import type { RequestedKeyAccess } from "./key-use.ts";
 
 /** A key pattern and the access that it grants to matching keys. */
 export interface KeyRule {
@@ -25,7 +25,7 @@ export interface AclRules {
 
 /** The reason a rule set denied a request, and the number of checks that passed before. */
 export interface RuleSetDenial {
-  readonly denial: Denial;
+  readonly denial: AccessDenial;
   readonly passed: number;
 }
 
@@ -78,7 +78,7 @@ export class RuleSet {
   firstDenial(request: AccessRequest): RuleSetDenial | undefined {
     const { keys, reads, writes, uses = [], ranges = [], channels, includes = [] } = request;
     let passed = 0;
-    const denied = (denial: Denial): RuleSetDenial => ({ denial, passed });
+    const denied = (denial: AccessDenial): RuleSetDenial => ({ denial, passed });
     for (const key of keys) {
       if (!this.mayUse({ key, reads, writes })) return denied({ reason: "key", object: key });
       passed++;
@@ -90,7 +90,11 @@ export class RuleSet {
     for (const range of ranges) {
       const allowed = this.rangesFor(request);
       if (!allowed.some((each) => rangeCovers(each, range))) {
-        return denied({ reason: "key", object: formatKeyRange(range), hint: rangeHint(allowed) });
+        return denied({
+          reason: "key",
+          object: formatKeyRange(range),
+          hint: allowedRangesHint(allowed),
+        });
       }
       passed++;
     }
@@ -115,14 +119,17 @@ export class RuleSet {
   }
 
   /** Returns true if a key pattern grants the requested access to the key. */
-  mayUse({ key, reads, writes }: KeyUse): boolean {
+  mayUse({ key, reads, writes }: RequestedKeyAccess): boolean {
     return this.#keys.some((rule) => {
       return (rule.read || !reads) && (rule.write || !writes) && globMatches(rule.pattern, key);
     });
   }
 
   /** Returns the key ranges that permit this access mode, widest first. */
-  rangesFor({ reads, writes }: Pick<KeyUse, "reads" | "writes">): readonly PrefixRange[] {
+  rangesFor({
+    reads,
+    writes,
+  }: Pick<RequestedKeyAccess, "reads" | "writes">): readonly PrefixRange[] {
     const rules = this.#keys.filter((rule) => {
       return (rule.read || !reads) && (rule.write || !writes);
     });

@@ -5,7 +5,7 @@
 import { hash as digest } from "node:crypto";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { parsePath } from "../../models/namespaces/namespace-path.ts";
-import type { AccessState } from "./access.ts";
+import type { StoredUserState } from "./access.ts";
 import {
   unrestrictedUserState,
   newUserState,
@@ -72,7 +72,11 @@ export function joinSelectors(words: readonly string[]): readonly string[] {
  * Returns the user's state after applying a rule. Throws INVALID_ARGUMENT with Redis's message if
  * the rule is invalid.
  */
-export function applyRule(state: AccessState, rule: string, names: AclCommandCatalog): AccessState {
+export function applyRule(
+  state: StoredUserState,
+  rule: string,
+  names: AclCommandCatalog,
+): StoredUserState {
   try {
     const next = wordRule(state, rule.toLowerCase()) ?? prefixRule(state, rule, names);
     checkCounts(ruleSetsOf(next));
@@ -104,7 +108,7 @@ function checkCount(count: number): void {
 
 class RuleFault extends Error {}
 
-function wordRule(state: AccessState, word: string): AccessState | undefined {
+function wordRule(state: StoredUserState, word: string): StoredUserState | undefined {
   switch (word) {
     case "on":
     case "off":
@@ -134,7 +138,11 @@ function wordRule(state: AccessState, word: string): AccessState | undefined {
   }
 }
 
-function prefixRule(state: AccessState, rule: string, names: AclCommandCatalog): AccessState {
+function prefixRule(
+  state: StoredUserState,
+  rule: string,
+  names: AclCommandCatalog,
+): StoredUserState {
   const rest = rule.slice(1);
   if (rule.startsWith("ns:")) {
     return { ...state, namespaces: withPattern(state.namespaces, rule.slice(3)) };
@@ -203,11 +211,11 @@ function roleOf(rule: string): Role {
   throw new RuleFault("Unknown role: expected a built-in role, as in role:dbAdmin@shop");
 }
 
-export function describeRoles({ roles = [] }: AccessState): readonly string[] {
+export function describeRoles({ roles = [] }: StoredUserState): readonly string[] {
   return roles.map(({ name, database }) => `role:${name}@${database}`);
 }
 
-function withoutHome({ home: _, ...state }: AccessState): AccessState {
+function withoutHome({ home: _, ...state }: StoredUserState): StoredUserState {
   return state;
 }
 
@@ -232,13 +240,13 @@ export interface SuppliedPassword {
   readonly text?: string;
 }
 
-export function suppliedPassword(password: string): SuppliedPassword {
+export function toSuppliedPassword(password: string): SuppliedPassword {
   return { sha256: passwordHash(password), text: password };
 }
 
 /** Returns the password that a rule adds or removes, or undefined for other rules. */
 export function passwordInRule(rule: string): SuppliedPassword | undefined {
-  if (/^[<>]/.test(rule)) return suppliedPassword(rule.slice(1));
+  if (/^[<>]/.test(rule)) return toSuppliedPassword(rule.slice(1));
   const sha256 = /^[#!]([0-9a-f]{64})$/.exec(rule)?.[1];
   return sha256 === undefined ? undefined : { sha256 };
 }
@@ -251,12 +259,12 @@ function checkedHash(hash: string): string {
   );
 }
 
-function withPassword(state: AccessState, hash: string): AccessState {
+function withPassword(state: StoredUserState, hash: string): StoredUserState {
   const others = state.passwords.filter((each) => each !== hash);
   return { ...state, noPassword: false, passwords: [...others, hash] };
 }
 
-function withoutPassword(state: AccessState, hash: string): AccessState {
+function withoutPassword(state: StoredUserState, hash: string): StoredUserState {
   if (!state.passwords.includes(hash)) {
     throw new RuleFault("The password you are trying to remove from the user does not exist");
   }
@@ -340,7 +348,7 @@ export function describeKeyRule({ pattern, read, write }: KeyRule): string {
 }
 
 /** Formats a user's state as the rules that reproduce it when applied to a new user. */
-export function describeAccess(state: AccessState): string {
+export function describeAccess(state: StoredUserState): string {
   const { isOn, noPassword, passwords, commands, namespaces, home, selectors = [] } = state;
   return [
     isOn ? "on" : "off",

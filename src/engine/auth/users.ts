@@ -2,7 +2,7 @@
  * Manages the database's users. Each user is stored in a row, and all are cached in memory.
  *
  *   row key                value
- *   "A" + name's bytes     JSON of AccessState (access.ts)
+ *   "A" + name's bytes     JSON of StoredUserState (access.ts)
  *
  * Clients that do not name a user run as "default". Until that user is changed, it has no row and
  * all permissions. A change becomes visible once it is durable. Changes to one user are serialized.
@@ -16,19 +16,24 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { AccessLog } from "./access-log.ts";
-import type { AccessLogEntry } from "./access-log.ts";
-import type { Denial } from "./access-request.ts";
-import type { AccessState } from "./access.ts";
-import { Access, unrestrictedUserState, newUserState, withoutSelectors } from "./access.ts";
+import { AccessDenialLog } from "./access-log.ts";
+import type { AccessDenialEntry } from "./access-log.ts";
+import type { AccessDenial } from "./access-request.ts";
+import type { StoredUserState } from "./access.ts";
+import {
+  UserPermissions,
+  unrestrictedUserState,
+  newUserState,
+  withoutSelectors,
+} from "./access.ts";
 import { AuditLog } from "./audit-log.ts";
-import { passwordsDiffer, Logins } from "./logins.ts";
+import { passwordsDiffer, LoginSessionStore } from "./logins.ts";
 import { PasswordVerifier } from "./passwords.ts";
 import type { SuppliedPassword, AclCommandCatalog } from "./rules.ts";
 import {
   applyRule,
   joinSelectors,
-  suppliedPassword,
+  toSuppliedPassword,
   passwordHash,
   passwordInRule,
 } from "./rules.ts";
@@ -51,9 +56,9 @@ export const defaultUser = "default";
 export interface Account {
   readonly name: string;
   /** The current permissions. A change replaces this object rather than mutating it. */
-  readonly access: Access;
+  readonly access: UserPermissions;
   /** Logs a denied request from a protocol without connection state, such as HTTP or gRPC. */
-  refused(denial: Denial): void;
+  refused(denial: AccessDenial): void;
 }
 
 /** A notification that a user was changed or deleted. */
@@ -61,7 +66,7 @@ export interface UserChange {
   readonly account: Account;
   readonly isDeleted: boolean;
   /** The user's state before the change. */
-  readonly before: AccessState;
+  readonly before: StoredUserState;
 }
 
 /** The data needed to verify a SCRAM-SHA-256 login. An unknown user gets a plausible fake salt. */
@@ -75,16 +80,16 @@ export interface ScramLogin {
 }
 
 interface KnownAccount extends Account {
-  access: Access;
+  access: UserPermissions;
 }
 
 export class Users {
   /** The log of denied requests from all protocols. */
-  readonly denials = new AccessLog();
+  readonly denials = new AccessDenialLog();
   /** The audit log of changes made by operators. */
   readonly changes: AuditLog;
   /** The login sessions of browsers. */
-  readonly logins: Logins;
+  readonly logins: LoginSessionStore;
   /**
    * The address at which other machines can reach the server. While it is set, the default user's
    * password cannot be removed.
@@ -123,17 +128,17 @@ export class Users {
     this.#passwords = new PasswordVerifier(random);
     const time = clock ?? { now: () => wallTimeMs(shard.now) };
     const passwordsOf = (name: string): string | undefined => this.#passwordsOf(name);
-    this.logins = new Logins({ shard, random, clock: time, passwordsOf });
+    this.logins = new LoginSessionStore({ shard, random, clock: time, passwordsOf });
     this.changes = new AuditLog(shard, time);
     this.#set(defaultUser, unrestrictedUserState);
     for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
     shard.attach({ rebuild: (view) => this.reload(view) });
   }
 
-  *#stored(view: ReadView): Iterable<[name: string, state: AccessState]> {
+  *#stored(view: ReadView): Iterable<[name: string, state: StoredUserState]> {
     for (const [key, value] of view.range(prefix, keyAfterPrefix(prefix))) {
       const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("utf8");
-      yield [key.slice(prefix.length), JSON.parse(text) as AccessState];
+      yield [key.slice(prefix.length), JSON.parse(text) as StoredUserState];
     }
   }
 
@@ -155,7 +160,7 @@ export class Users {
   }
 
   /** The default user's state if its password comes from requirePassword(), otherwise undefined. */
-  get givenDefault(): AccessState | undefined {
+  get givenDefault(): StoredUserState | undefined {
     return this.#hasConfiguredPassword ? this.default.access.state : undefined;
   }
 
@@ -163,7 +168,7 @@ export class Users {
    * Makes this instance mirror the users of another process. `given` is the default user's state
    * there if its password is configured rather than stored (see `givenDefault`).
    */
-  follow(given: AccessState | undefined): void {
+  follow(given: StoredUserState | undefined): void {
     const before = this.default.access.state;
     this.#isReplica = true;
     this.#hasConfiguredPassword = given !== undefined;
@@ -271,7 +276,7 @@ export class Users {
   requirePassword(password: string): void {
     const { state } = this.default.access;
     this.#hasConfiguredPassword = true;
-    this.#configuredPassword = [suppliedPassword(password)];
+    this.#configuredPassword = [toSuppliedPassword(password)];
     const isOther =
       this.#configuredHash !== undefined && this.#configuredHash !== passwordHash(password);
     if (isOther) void this.logins.endAllOf(defaultUser);
@@ -299,9 +304,9 @@ export class Users {
           "start the server with --insecure",
       );
     }
-    const given = noPassword ? [] : [suppliedPassword(password)];
+    const given = noPassword ? [] : [toSuppliedPassword(password)];
     const passwords = given.map(({ sha256 }) => sha256);
-    const change = (before = unrestrictedUserState): AccessState => ({
+    const change = (before = unrestrictedUserState): StoredUserState => ({
       ...before,
       noPassword,
       passwords,
@@ -316,7 +321,7 @@ export class Users {
    */
   async change(name: string, words: readonly string[], names: AclCommandCatalog): Promise<void> {
     const rules = joinSelectors(words);
-    const change = (before: AccessState | undefined): AccessState => {
+    const change = (before: StoredUserState | undefined): StoredUserState => {
       return rules.reduce((state, rule) => applyRule(state, rule, names), before ?? newUserState);
     };
     return this.#update(
@@ -337,10 +342,10 @@ export class Users {
    */
   update(
     name: string,
-    change: (before: AccessState | undefined) => AccessState,
+    change: (before: StoredUserState | undefined) => StoredUserState,
     given: readonly SuppliedPassword[] = [],
   ): Promise<void> {
-    const changeAll = (before: AccessState | undefined): AccessState => {
+    const changeAll = (before: StoredUserState | undefined): StoredUserState => {
       const changed = change(before);
       const kinds = ["commands", "keys", "channels", "namespaces"] as const;
       const isReplaced = kinds.some((kind) => changed[kind] !== before?.[kind]);
@@ -351,7 +356,7 @@ export class Users {
 
   #update(
     name: string,
-    change: (before: AccessState | undefined) => AccessState,
+    change: (before: StoredUserState | undefined) => StoredUserState,
     given: readonly SuppliedPassword[],
   ): Promise<void> {
     return this.#enqueue([name], async () => {
@@ -385,7 +390,7 @@ export class Users {
           ? isGiven
             ? this.#configuredPassword
             : []
-          : [suppliedPassword(password)];
+          : [toSuppliedPassword(password)];
       const hashes = given.map(({ sha256 }) => sha256);
       const passwords = await this.#passwords.reveal(state.passwords, hashes);
       const renewed = await this.#withKeys({ ...state, passwords }, state, given);
@@ -416,10 +421,10 @@ export class Users {
 
   /** Converts a state to its stored form: hashes the passwords and adds SCRAM keys for `given`. */
   async #withKeys(
-    { scram = {}, ...changed }: AccessState,
-    before: AccessState | undefined,
+    { scram = {}, ...changed }: StoredUserState,
+    before: StoredUserState | undefined,
     given: readonly SuppliedPassword[],
-  ): Promise<AccessState> {
+  ): Promise<StoredUserState> {
     const passwords = await this.#passwords.store(changed.passwords, before?.passwords ?? []);
     const keys: Record<string, string> = {};
     const salt = scramSalt(scram, this.#random);
@@ -452,7 +457,7 @@ export class Users {
   /** Logs a denied HTTP or gRPC request. `client` may be omitted if the address is unknown. */
   logDenial(
     user: string,
-    { reason, object }: Pick<AccessLogEntry, "reason" | "object">,
+    { reason, object }: Pick<AccessDenialEntry, "reason" | "object">,
     client = "HTTP or gRPC",
   ): void {
     const at = wallTimeMs(this.#shard.now);
@@ -469,7 +474,7 @@ export class Users {
     for (const listener of this.#listeners) listener(change);
   }
 
-  async #create(name: string, state: AccessState): Promise<Account> {
+  async #create(name: string, state: StoredUserState): Promise<Account> {
     if (this.#accounts.size + this.#newCount >= USERS_MAX) {
       throw new CronosError("TOO_LARGE", `Users must be at most ${USERS_MAX}`);
     }
@@ -481,7 +486,7 @@ export class Users {
     }
   }
 
-  async #store(name: string, state: AccessState): Promise<Account> {
+  async #store(name: string, state: StoredUserState): Promise<Account> {
     const value = Buffer.from(JSON.stringify(state));
     await this.#shard.execute((tx) => {
       // Use reserved disk space, so that a compromised account can be disabled even on a full disk.
@@ -491,13 +496,17 @@ export class Users {
     return this.#set(name, state);
   }
 
-  #set(name: string, state: AccessState): Account {
-    const access = new Access(state);
+  #set(name: string, state: StoredUserState): Account {
+    const access = new UserPermissions(state);
     const known = this.#accounts.get(name);
     const stored = known?.access.state.passwords ?? [];
     this.#passwords.forget(stored.filter((each) => !state.passwords.includes(each)));
     if (known === undefined) {
-      const account = { name, access, refused: (denial: Denial) => this.logDenial(name, denial) };
+      const account = {
+        name,
+        access,
+        refused: (denial: AccessDenial) => this.logDenial(name, denial),
+      };
       this.#accounts.set(name, account);
       return account;
     }
@@ -524,7 +533,7 @@ export class Users {
   }
 }
 
-function hasMoreKeys({ scram: after = {} }: AccessState, before: AccessState): boolean {
+function hasMoreKeys({ scram: after = {} }: StoredUserState, before: StoredUserState): boolean {
   return Object.keys(after).some((stored) => before.scram?.[stored] === undefined);
 }
 

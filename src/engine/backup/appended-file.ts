@@ -7,7 +7,7 @@ import type { Disk, DiskFile } from "../../ports/disk.ts";
  */
 const BUFFER_BYTES = 1024 * 1024;
 
-export class AppendedFile {
+export class SequentialFileWriter {
   readonly #disk: Disk;
   readonly #file: DiskFile;
   /** Double buffering: one buffer is filled while the other is being written. */
@@ -23,13 +23,13 @@ export class AppendedFile {
   }
 
   /** Creates the file, or truncates it if it exists. */
-  static async create(disk: Disk, path: string): Promise<AppendedFile> {
+  static async create(disk: Disk, path: string): Promise<SequentialFileWriter> {
     const file = await disk.open(path, { mode: "write", durableWrites: true });
     await file.truncate(0).catch(async (error: unknown) => {
       await file.close();
       throw error;
     });
-    return new AppendedFile(disk, file);
+    return new SequentialFileWriter(disk, file);
   }
 
   /**

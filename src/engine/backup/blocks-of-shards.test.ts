@@ -5,8 +5,8 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { shardedBackupBlocks } from "./blocks-of-shards.ts";
-import type { ShardLogs } from "./blocks-of-shards.ts";
-import type { BackupEnd } from "./increment.ts";
+import type { ShardLogSource } from "./blocks-of-shards.ts";
+import type { BackupEndPosition } from "./increment.ts";
 
 async function* emptyLog(): AsyncGenerator<BackupBlock, void> {
   yield { kind: "log", before: positionOfNewLog, needed: 0 };
@@ -15,13 +15,13 @@ async function* emptyLog(): AsyncGenerator<BackupBlock, void> {
 
 /** Backs up shards 0 and 1, and checks that both logs are released afterwards. */
 async function shown(how: {
-  since?: BackupEnd;
+  since?: BackupEndPosition;
   later?: readonly number[];
   first?: number;
 }): Promise<string> {
   const { since, later = [1], first = 1 } = how;
   const held = new Set<number>();
-  const logs: ShardLogs<number> = {
+  const logs: ShardLogSource<number> = {
     async hold(shard) {
       held.add(shard);
       return shard;

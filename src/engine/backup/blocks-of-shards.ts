@@ -20,17 +20,17 @@ import {
   lastRecordOfShard,
   formatShards,
 } from "./increment.ts";
-import type { BackupEnd } from "./increment.ts";
+import type { BackupEndPosition } from "./increment.ts";
 import { storeFileBlocks } from "./store-blocks.ts";
 
 export interface ShardedBackupOptions {
   readonly dataDir: string;
   /** The numbers of all shards except the meta shard. */
   readonly further: readonly number[];
-  readonly since?: BackupEnd | undefined;
+  readonly since?: BackupEndPosition | undefined;
 }
 
-export interface HeldShardLog<Log> {
+export interface RetainedShardLog<Log> {
   readonly log: Log;
   /** The backup contains the records after this index. */
   readonly after: number;
@@ -42,14 +42,14 @@ export interface HeldShardLog<Log> {
  * Opens a shard's log for reading up to the backup's end point (the cut). It is called just before
  * the log is copied, because the log may have been trimmed since that point was chosen.
  */
-export type ReadLogToCut = () => Promise<{
+export type BackupLogOpener = () => Promise<{
   /** The index of the oldest record still in the log. */
   readonly first: number;
   /** The log's blocks, from the "log" block to the "end" block. */
   readonly blocks: AsyncIterable<BackupBlock>;
 }>;
 
-export interface ShardLogs<Log> {
+export interface ShardLogSource<Log> {
   /**
    * Prevents trimming of the records after `after`, or by default of those not yet in the store.
    */
@@ -61,14 +61,14 @@ export interface ShardLogs<Log> {
    * Chooses where each shard's log ends in the backup, so that the shards are consistent and every
    * write acknowledged so far is included.
    */
-  cut(all: readonly HeldShardLog<Log>[]): Promise<readonly ReadLogToCut[]>;
+  cut(all: readonly RetainedShardLog<Log>[]): Promise<readonly BackupLogOpener[]>;
   /** Returns the current numbers of all shards except the meta shard. */
   further(): Promise<readonly number[]>;
 }
 
 export async function* shardedBackupBlocks<Log>(
   { dataDir, further, since }: ShardedBackupOptions,
-  logs: ShardLogs<Log>,
+  logs: ShardLogSource<Log>,
   disk: Disk,
 ): AsyncGenerator<BackupBlock, void> {
   checkSameShards(further, since);
@@ -76,7 +76,7 @@ export async function* shardedBackupBlocks<Log>(
   const ends = shards.map((shard) => since && must(lastRecordOfShard(since, shard)));
   const held: Log[] = [];
   try {
-    const all: HeldShardLog<Log>[] = [];
+    const all: RetainedShardLog<Log>[] = [];
     for (const [at, shard] of shards.entries()) {
       const after = ends[at]?.index;
       const log = await logs.hold(shard, after);

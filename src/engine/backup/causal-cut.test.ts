@@ -4,7 +4,7 @@ import { untilSettled } from "../../../test/support/simulated-stream.ts";
 import { must } from "../../base/assert.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { causalCut } from "./causal-cut.ts";
+import { findCausalCut } from "./causal-cut.ts";
 import type { GrowingLog } from "./causal-cut.ts";
 
 /**
@@ -29,10 +29,10 @@ function busy(time: number): GrowingLog {
 
 function cutOf(...logs: GrowingLog[]): Promise<number[]> {
   const clock = new SimulatedClock();
-  return untilSettled(clock, causalCut(logs, clock));
+  return untilSettled(clock, findCausalCut(logs, clock));
 }
 
-test("causalCut() includes every possible cause and nothing newer", async () => {
+test("findCausalCut() includes every possible cause and nothing newer", async () => {
   assert.deepEqual(await cutOf(logOf([1, 2]), logOf([])), [2, 0]);
   assert.deepEqual(await cutOf(logOf([5, 9], 1), logOf([1, 2, 5, 5, 6, 7], 1)), [1, 4]);
   // The cut also includes indirect causes that were not visible at the second poll.
@@ -40,17 +40,17 @@ test("causalCut() includes every possible cause and nothing newer", async () => 
   assert.deepEqual(await cutOf(logOf([100]), ...slow), [1, 2, 4]);
 });
 
-test("causalCut() does not wait for busy logs whose clocks are far behind", async () => {
+test("findCausalCut() does not wait for busy logs whose clocks are far behind", async () => {
   assert.deepEqual(await cutOf(logOf([1e9]), busy(7), busy(5)), [1, 2, 3]);
 });
 
-test("causalCut() times out if the timestamps of busy logs do not advance", async () => {
+test("findCausalCut() times out if the timestamps of busy logs do not advance", async () => {
   const clock = new SimulatedClock();
   const slow = (log: GrowingLog): GrowingLog => {
     return { ...log, newest: (time) => sleep(clock, 5_000).then(() => log.newest(time)) };
   };
   const message = /no consistent point in time .* Compare the clocks/;
-  const refused = assert.rejects(causalCut([busy(7), busy(7)].map(slow), clock), message);
+  const refused = assert.rejects(findCausalCut([busy(7), busy(7)].map(slow), clock), message);
   for (let seconds = 0; seconds < 100; seconds++) await clock.advance(1_000);
   await refused;
 });

@@ -38,7 +38,7 @@ export interface GrowingLog {
  * Returns the last index to include from each log, which is at least the log's current end. Throws
  * UNAVAILABLE if no cut is found in time.
  */
-export async function causalCut(logs: readonly GrowingLog[], clock: Clock): Promise<number[]> {
+export async function findCausalCut(logs: readonly GrowingLog[], clock: Clock): Promise<number[]> {
   let cut = await Promise.all(logs.map((log) => log.newest(Infinity)));
   // The newest timestamp that each log added to the cut in the last round.
   let times = cut.map(({ time }) => time);

@@ -15,15 +15,15 @@ import { readLogEnd } from "../../log/segments/log-end.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup } from "./encode-backup.ts";
 import { checkSameShards, incrementalBlocks } from "./increment.ts";
-import type { BackupEnd } from "./increment.ts";
+import type { BackupEndPosition } from "./increment.ts";
 import { storeFileBlocks } from "./store-blocks.ts";
 import { listNonMetaShards, isShardedNode } from "../layout/directories.ts";
 import { logRecordBlocks } from "./record-blocks.ts";
-import type { BackupParts } from "./record-blocks.ts";
+import type { BackupDependencies } from "./record-blocks.ts";
 import { localShardBlocks } from "./shard-blocks.ts";
 import { stoppedShardBlocks } from "./stopped-shard-blocks.ts";
 
-export type { BackupParts };
+export type { BackupDependencies };
 
 /**
  * Streams a backup of the database in `dataDir`. With `since`, the backup is incremental and
@@ -32,8 +32,8 @@ export type { BackupParts };
  */
 export async function createBackup(
   dataDir: string,
-  parts: BackupParts,
-  since?: BackupEnd,
+  parts: BackupDependencies,
+  since?: BackupEndPosition,
 ): Promise<AsyncGenerator<Uint8Array, void>> {
   const [, whole] = /^(.*)\/shards\/[1-9]\d?$/.exec(resolve(dataDir)) ?? [];
   if (whole !== undefined && (await findLogDirectory(parts.disk, whole)) !== undefined) {
@@ -70,8 +70,8 @@ function withoutLog(dataDir: string): CronosError {
 
 async function* databaseBlocks(
   { dataDir, directory }: { readonly dataDir: string; readonly directory: string },
-  parts: BackupParts,
-  since: BackupEnd | undefined,
+  parts: BackupDependencies,
+  since: BackupEndPosition | undefined,
 ): AsyncGenerator<BackupBlock, void> {
   const segments = new PinnedSegments({ ...parts, directory });
   try {
@@ -94,7 +94,10 @@ async function* databaseBlocks(
  * Yields the blocks for a cluster node that was shut down cleanly, so that all its rows are in the
  * store.
  */
-async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<BackupBlock, void> {
+async function* nodeBlocks(
+  dataDir: string,
+  parts: BackupDependencies,
+): AsyncGenerator<BackupBlock, void> {
   const { position } = await readShutdownPosition(parts.disk, dataDir);
   const { min, max } = yield* storeFileBlocks(dataDir, parts.disk);
   // Read the shutdown position again, to detect a node that was started while its files were
@@ -110,7 +113,7 @@ async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<
 /** Yields the log from the record following `after` to its current end. */
 async function* logBlocks(
   segments: PinnedSegments,
-  { disk, clock }: BackupParts,
+  { disk, clock }: BackupDependencies,
   { after, needed }: { readonly after: number; readonly needed: number },
 ): AsyncGenerator<BackupBlock, void> {
   const time = clock.now();

@@ -1,6 +1,6 @@
 /** Turns a stream of backup blocks into the bytes of a backup file. */
 import { toCronosError } from "../../base/errors.ts";
-import { SliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
+import { TimeSliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
 import { BlockEncoder, backupBlockBytes } from "./backup-blocks.ts";
 import type { BackupBlock, BackupLayout } from "./backup-blocks.ts";
 
@@ -29,7 +29,7 @@ export function encodeFailedBackup(error: unknown): Uint8Array[] {
 export async function* fixedSizeChunks(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void> {
-  const slices = new SliceCounter();
+  const slices = new TimeSliceCounter();
   const piece = Buffer.allocUnsafeSlow(backupBlockBytes);
   let filled = 0;
   for await (const chunk of chunks) {

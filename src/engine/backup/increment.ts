@@ -6,13 +6,13 @@ import type { BackupBlock } from "./backup-blocks.ts";
 
 type LastRecord = Pick<LogPosition, "index" | "chain">;
 
-export interface ShardBackupEnd extends LastRecord {
+export interface ShardBackupEndPosition extends LastRecord {
   readonly shard: number;
 }
 
 /** The last record of a backup's meta shard and, in `further`, of each of its other shards. */
-export interface BackupEnd extends LastRecord {
-  readonly further?: readonly ShardBackupEnd[];
+export interface BackupEndPosition extends LastRecord {
+  readonly further?: readonly ShardBackupEndPosition[];
 }
 
 /**
@@ -32,7 +32,10 @@ export async function* incrementalBlocks(
 }
 
 /** Throws INVALID_ARGUMENT unless the previous backup has exactly these non-meta shards. */
-export function checkSameShards(further: readonly number[], since: BackupEnd | undefined): void {
+export function checkSameShards(
+  further: readonly number[],
+  since: BackupEndPosition | undefined,
+): void {
   if (since === undefined) return;
   const now = formatShards(further);
   const before = formatShards(nonMetaShardsOf(since));
@@ -42,11 +45,11 @@ export function checkSameShards(further: readonly number[], since: BackupEnd | u
 }
 
 /** Returns a shard's last record in the backup, or undefined if the backup lacks that shard. */
-export function lastRecordOfShard(end: BackupEnd, shard: number): LastRecord | undefined {
+export function lastRecordOfShard(end: BackupEndPosition, shard: number): LastRecord | undefined {
   return shard === META_SHARD ? end : end.further?.find((each) => each.shard === shard);
 }
 
-export function nonMetaShardsOf({ further = [] }: Pick<BackupEnd, "further">): number[] {
+export function nonMetaShardsOf({ further = [] }: Pick<BackupEndPosition, "further">): number[] {
   return further.map(({ shard }) => shard);
 }
 

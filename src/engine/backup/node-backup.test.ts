@@ -7,7 +7,7 @@ import type { Log } from "../../log/log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
-import type { BackupEnd } from "./increment.ts";
+import type { BackupEndPosition } from "./increment.ts";
 import { createNodeBackup } from "./node-backup.ts";
 import { readBackup } from "./read-backup.ts";
 import type { BackupSummary } from "./read-backup.ts";
@@ -38,7 +38,7 @@ class World {
     return log;
   }
 
-  backup(since?: BackupEnd): Promise<BackupSummary> {
+  backup(since?: BackupEndPosition): Promise<BackupSummary> {
     const { clock } = this;
     const faults = { ...noFaults, staleRead: 0.3, noAnswerToRead: 0.1 };
     const stream = this.#stream.connect({ clock, random: this.#random, faults });

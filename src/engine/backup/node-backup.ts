@@ -9,13 +9,13 @@
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup, encodeFailedBackup } from "./encode-backup.ts";
 import { checkSameShards, incrementalBlocks } from "./increment.ts";
-import type { BackupEnd } from "./increment.ts";
+import type { BackupEndPosition } from "./increment.ts";
 import { readLogExtent, nodeLogBlocks, explainTrimmedLog } from "./node-log-blocks.ts";
 import { nodeShardBlocks } from "./node-shard-blocks.ts";
-import type { NodeBackupParts, NodeShard } from "./node-shard-blocks.ts";
+import type { NodeBackupDependencies, NodeShard } from "./node-shard-blocks.ts";
 import { storeFileBlocks } from "./store-blocks.ts";
 
-export type { NodeBackupParts };
+export type { NodeBackupDependencies };
 
 /**
  * Streams a backup, which is incremental if `since` is given. A failure is recorded in the final
@@ -23,8 +23,8 @@ export type { NodeBackupParts };
  */
 export async function* createNodeBackup(
   dataDir: string,
-  parts: NodeBackupParts,
-  since?: BackupEnd,
+  parts: NodeBackupDependencies,
+  since?: BackupEndPosition,
 ): AsyncGenerator<Uint8Array, void> {
   let further: readonly NodeShard[];
   try {
@@ -40,7 +40,7 @@ export async function* createNodeBackup(
 
 async function* allBlocks(
   dataDir: string,
-  { disk, clock, holdLog }: NodeBackupParts,
+  { disk, clock, holdLog }: NodeBackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
   const log = holdLog();
   try {
@@ -56,8 +56,8 @@ async function* allBlocks(
 }
 
 async function* newerBlocks(
-  { clock, holdLog }: NodeBackupParts,
-  since: BackupEnd,
+  { clock, holdLog }: NodeBackupDependencies,
+  since: BackupEndPosition,
 ): AsyncGenerator<BackupBlock, void> {
   checkSameShards([], since);
   const log = holdLog(since.index);

@@ -14,9 +14,9 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { createBackup } from "./create-backup.ts";
-import type { BackupEnd } from "./increment.ts";
+import type { BackupEndPosition } from "./increment.ts";
 import { createNodeBackup } from "./node-backup.ts";
-import type { NodeBackupParts } from "./node-backup.ts";
+import type { NodeBackupDependencies } from "./node-backup.ts";
 import { endOfBackup, readBackup, readBackups } from "./read-backup.ts";
 import type { BackupSummary, NamedBackup } from "./read-backup.ts";
 
@@ -92,7 +92,10 @@ class World {
     await untilSettled(this.clock, this.#working);
   }
 
-  async backup(since?: BackupEnd, more?: Partial<NodeBackupParts>): Promise<Buffer[]> {
+  async backup(
+    since?: BackupEndPosition,
+    more?: Partial<NodeBackupDependencies>,
+  ): Promise<Buffer[]> {
     const clock = this.clock;
     const random = this.#random;
     const hold = (shard: number): LogRetentionHandle => {
@@ -153,7 +156,7 @@ for (const { name, skews, groups, staleRead = 0 } of cases) {
     world.faults.staleRead = staleRead;
     world.work(groups);
     const chain: Buffer[][] = [];
-    let since: BackupEnd | undefined;
+    let since: BackupEndPosition | undefined;
     for (let count = 0; count < 3; count++) {
       await world.clock.advance(30);
       const acknowledged = world.leaders.map(({ log }) => log.head);

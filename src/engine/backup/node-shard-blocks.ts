@@ -9,15 +9,15 @@ import type { Clock } from "../../ports/clock.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { shardedBackupBlocks } from "./blocks-of-shards.ts";
 import type {
-  ReadLogToCut,
-  HeldShardLog,
-  ShardLogs,
+  BackupLogOpener,
+  RetainedShardLog,
+  ShardLogSource,
   ShardedBackupOptions,
 } from "./blocks-of-shards.ts";
-import { causalCut } from "./causal-cut.ts";
+import { findCausalCut } from "./causal-cut.ts";
 import { GrowingStreamLog } from "./growing-stream.ts";
 import { readLogExtent, nodeLogBlocks, explainTrimmedLog } from "./node-log-blocks.ts";
-import type { BackupParts } from "./record-blocks.ts";
+import type { BackupDependencies } from "./record-blocks.ts";
 
 export interface NodeShard {
   readonly shard: number;
@@ -28,7 +28,7 @@ export interface NodeShard {
   readonly holdLog: (after?: number) => Promise<LogRetentionHandle>;
 }
 
-export interface NodeBackupParts extends BackupParts {
+export interface NodeBackupDependencies extends BackupDependencies {
   /** Prevents trimming of the meta shard's log. See ClusterNode.holdLog(). */
   readonly holdLog: (after?: number) => LogRetentionHandle;
   /** Returns all current shards except the meta shard. The list must be complete. */
@@ -42,10 +42,10 @@ interface Hold {
 
 export async function* nodeShardBlocks(
   backup: Omit<ShardedBackupOptions, "further"> & { readonly further: readonly NodeShard[] },
-  parts: NodeBackupParts,
+  parts: NodeBackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
   const isFull = backup.since === undefined;
-  const logs: ShardLogs<Hold> = {
+  const logs: ShardLogSource<Hold> = {
     async hold(shard, after) {
       const { holdLog } = backup.further.find((each) => each.shard === shard) ?? parts;
       const again = async (): Promise<LogRetentionHandle> => holdLog(after);
@@ -56,7 +56,7 @@ export async function* nodeShardBlocks(
     async cut(all) {
       const time = parts.clock.now();
       const streams = all.map((each) => new StreamLog(each, parts.clock, isFull));
-      const cut = await causalCut(streams, parts.clock);
+      const cut = await findCausalCut(streams, parts.clock);
       return streams.map((log, at) => () => log.upTo(must(cut[at]), time));
     },
     further: async () => numbersOf((await parts.further?.()) ?? []),
@@ -78,7 +78,7 @@ class StreamLog extends GrowingStreamLog {
   readonly #after: number;
   readonly #needed: number;
 
-  constructor({ log, after, needed }: HeldShardLog<Hold>, clock: Clock, isFull: boolean) {
+  constructor({ log, after, needed }: RetainedShardLog<Hold>, clock: Clock, isFull: boolean) {
     const least = isFull ? Math.max(needed, log.held.wholeFrom) : needed;
     super(log.held.stream, clock, async () => {
       const heard = await log.again();
@@ -91,7 +91,7 @@ class StreamLog extends GrowingStreamLog {
     this.#needed = least;
   }
 
-  async upTo(to: number, time: number): ReturnType<ReadLogToCut> {
+  async upTo(to: number, time: number): ReturnType<BackupLogOpener> {
     const extent = { ...(await readLogExtent(this.#held, this.#clock, to)), time };
     // Start no later than the log's end. A log that ends before the previous backup is then
     // recognized as a different log by its last record.

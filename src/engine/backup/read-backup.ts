@@ -14,7 +14,7 @@ import { positionAfter } from "../../log/segments/segment-scanner.ts";
 import { decodeBlocks } from "./backup-blocks.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { lastRecordOfShard, nonMetaShardsOf, formatShards } from "./increment.ts";
-import type { BackupEnd, ShardBackupEnd } from "./increment.ts";
+import type { BackupEndPosition, ShardBackupEndPosition } from "./increment.ts";
 
 /** The only paths that a restore may write, whatever the backup contains. */
 const storePath = /^store\/(?:base\.mdb|runs\/(?:manifest|\d{1,16}\.run))$/;
@@ -44,7 +44,7 @@ export interface BackupSummary {
   /** The newest record in the backup. With several shards, it is the meta shard's. */
   readonly last: LogPosition;
   /** The newest record of each non-meta shard. */
-  readonly further: readonly ShardBackupEnd[];
+  readonly further: readonly ShardBackupEndPosition[];
   /** Any point in time between `from` and `until` (Unix ms) can be restored. */
   readonly from: number;
   readonly until: number;
@@ -55,11 +55,11 @@ export interface BackupSummary {
 /** The backup that an incremental backup continues. */
 interface PreviousBackup {
   readonly name: string;
-  readonly end: BackupEnd;
+  readonly end: BackupEndPosition;
 }
 
 /** Returns the position from which the next incremental backup starts. */
-export function endOfBackup({ last, further }: BackupSummary): BackupEnd {
+export function endOfBackup({ last, further }: BackupSummary): BackupEndPosition {
   return { index: last.index, chain: last.chain, further };
 }
 

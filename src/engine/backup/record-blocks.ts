@@ -8,7 +8,7 @@ import type { Disk } from "../../ports/disk.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { fixedSizeChunks } from "./encode-backup.ts";
 
-export interface BackupParts {
+export interface BackupDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
 }

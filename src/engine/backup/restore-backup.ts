@@ -17,13 +17,13 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
-import { AppendedFile } from "./appended-file.ts";
+import { SequentialFileWriter } from "./appended-file.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
-import { beginCopy, finishCopy, unfinishedLogPath } from "./unfinished-copy.ts";
+import { beginDirectoryCopy, finishDirectoryCopy, unfinishedLogPath } from "./unfinished-copy.ts";
 import { shardDirectory } from "../layout/directories.ts";
 
-export interface RestoreParts {
+export interface RestoreDependencies {
   readonly disk: Disk;
   readonly random: Random;
   /** Cleans up after a failed restore. If omitted, the partial files remain. */
@@ -44,10 +44,10 @@ export interface RestoreOptions {
 export async function restoreBackup(
   backups: readonly NamedBackup[],
   { to, at }: RestoreOptions,
-  parts: RestoreParts,
+  parts: RestoreDependencies,
 ): Promise<BackupSummary> {
   const { disk } = parts;
-  await beginCopy(disk, to);
+  await beginDirectoryCopy(disk, to);
   const directory = new RestoredDirectory({ to, at }, parts);
   try {
     const summary = await readBackups(backups, directory);
@@ -96,8 +96,8 @@ export function formatIsoTime(ms: number): string {
 
 class RestoredDirectory implements BackupReceiver {
   readonly #to: string;
-  readonly #parts: RestoreParts;
-  #file: AppendedFile | undefined;
+  readonly #parts: RestoreDependencies;
+  #file: SequentialFileWriter | undefined;
   /** The path of the current file, and the checksum of the bytes written to it. */
   #path = "";
   #crc = 0;
@@ -105,7 +105,7 @@ class RestoredDirectory implements BackupReceiver {
   #log: LogCopyWriter | undefined;
   readonly #shards = new Map<number, RestoredDirectory>();
 
-  constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, parts: RestoreParts) {
+  constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, parts: RestoreDependencies) {
     this.#to = to;
     this.#at = at;
     this.#parts = parts;
@@ -117,7 +117,7 @@ class RestoredDirectory implements BackupReceiver {
     await disk.makeDirectory(`${this.#to}/store/runs`);
     this.#path = `${this.#to}/${path}`;
     this.#crc = 0;
-    this.#file = await AppendedFile.create(disk, this.#path);
+    this.#file = await SequentialFileWriter.create(disk, this.#path);
   }
 
   async bytes(bytes: Uint8Array): Promise<void> {
@@ -144,7 +144,7 @@ class RestoredDirectory implements BackupReceiver {
     const known = this.#shards.get(shard);
     if (known !== undefined) return known;
     const to = shardDirectory(this.#to, shard);
-    await beginCopy(this.#parts.disk, to);
+    await beginDirectoryCopy(this.#parts.disk, to);
     const directory = new RestoredDirectory({ to, at: this.#at }, this.#parts);
     this.#shards.set(shard, directory);
     return directory;
@@ -162,7 +162,7 @@ class RestoredDirectory implements BackupReceiver {
     await this.#removeOldRuns();
     await disk.syncDirectory(`${this.#to}/store/runs`);
     await disk.syncDirectory(`${this.#to}/store`);
-    await finishCopy(disk, this.#to);
+    await finishDirectoryCopy(disk, this.#to);
     return log.head;
   }
 

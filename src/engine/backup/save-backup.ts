@@ -1,7 +1,7 @@
 /** Writes a backup stream to a file, and verifies the file by reading it back. */
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { AppendedFile } from "./appended-file.ts";
+import { SequentialFileWriter } from "./appended-file.ts";
 import { readBackup } from "./read-backup.ts";
 import type { BackupSummary } from "./read-backup.ts";
 
@@ -21,7 +21,7 @@ export async function saveBackup(
   const path = `${directory}/${name}`;
   const partPath = `${directory}/${partName}`;
   await refuseExisting(disk, path);
-  const file = await AppendedFile.create(disk, partPath);
+  const file = await SequentialFileWriter.create(disk, partPath);
   try {
     for await (const chunk of chunks) await file.append(chunk);
     const summary = await file.finish((read) => readBackup({ name: path, chunks: read }));

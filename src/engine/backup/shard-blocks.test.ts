@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { Readable } from "node:stream";
 import { createBackup } from "./create-backup.ts";
-import type { BackupEnd } from "./increment.ts";
+import type { BackupEndPosition } from "./increment.ts";
 import { endOfBackup, readBackup } from "./read-backup.ts";
 import { restoreBackup } from "./restore-backup.ts";
 
@@ -56,7 +56,7 @@ test("increments of busy shards restore any moment, with whole transactions", as
   const parts = { disk: all.asOneDisk(), clock: all.time };
   const chain: Buffer[][] = [];
   const ends: number[] = [];
-  let since: BackupEnd | undefined;
+  let since: BackupEndPosition | undefined;
   for (let count = 0; count < 3; count++) {
     await all.time.advance(40);
     const chunks: Buffer[] = [];

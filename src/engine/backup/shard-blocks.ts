@@ -14,19 +14,19 @@ import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { shardedBackupBlocks } from "./blocks-of-shards.ts";
 import type {
-  ReadLogToCut,
-  HeldShardLog,
-  ShardLogs,
+  BackupLogOpener,
+  RetainedShardLog,
+  ShardLogSource,
   ShardedBackupOptions,
 } from "./blocks-of-shards.ts";
 import { logRecordBlocks } from "./record-blocks.ts";
-import type { BackupParts } from "./record-blocks.ts";
+import type { BackupDependencies } from "./record-blocks.ts";
 
 export function localShardBlocks(
   backup: ShardedBackupOptions,
-  parts: BackupParts,
+  parts: BackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
-  const logs: ShardLogs<PinnedSegments> = {
+  const logs: ShardLogSource<PinnedSegments> = {
     hold: (shard) => holdSegments(shardDirectory(backup.dataDir, shard), parts),
     release: (segments) => segments.close(),
     cut: (all) => cutNow(all, parts),
@@ -35,7 +35,7 @@ export function localShardBlocks(
   return shardedBackupBlocks(backup, logs, parts.disk);
 }
 
-async function holdSegments(path: string, parts: BackupParts): Promise<PinnedSegments> {
+async function holdSegments(path: string, parts: BackupDependencies): Promise<PinnedSegments> {
   const directory = await findLogDirectory(parts.disk, path);
   if (directory === undefined) throw missingFileError(`Shard in ${path} has no log`, path);
   const segments = new PinnedSegments({ ...parts, directory });
@@ -47,9 +47,9 @@ async function holdSegments(path: string, parts: BackupParts): Promise<PinnedSeg
 }
 
 async function cutNow(
-  all: readonly HeldShardLog<PinnedSegments>[],
-  parts: BackupParts,
-): Promise<ReadLogToCut[]> {
+  all: readonly RetainedShardLog<PinnedSegments>[],
+  parts: BackupDependencies,
+): Promise<BackupLogOpener[]> {
   const ranges = [];
   for (const each of all) {
     const known = (await readLogEnd(parts.disk, each.log.directory)) ?? 0;
@@ -67,7 +67,7 @@ async function cutNow(
 }
 
 /** Returns the current time, after waiting until no new record can get that timestamp. */
-async function pastMoment({ clock }: BackupParts): Promise<number> {
+async function pastMoment({ clock }: BackupDependencies): Promise<number> {
   const time = clock.now();
   const alive = clock.keepAlive();
   await new Promise<void>((resolve) => clock.at(time + 1, resolve));

@@ -11,7 +11,7 @@ import type { Disk } from "../../ports/disk.ts";
 import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { shardedBackupBlocks } from "./blocks-of-shards.ts";
-import type { ShardLogs } from "./blocks-of-shards.ts";
+import type { ShardLogSource } from "./blocks-of-shards.ts";
 
 /** Returns the backup's blocks. Rejects with INVALID_ARGUMENT if the shards were not aligned. */
 export async function stoppedShardBlocks(
@@ -20,7 +20,7 @@ export async function stoppedShardBlocks(
 ): Promise<AsyncGenerator<BackupBlock, void>> {
   const further = await listNonMetaShards(disk, dataDir);
   const before = await recordedCut(disk, dataDir, further);
-  const logs: ShardLogs<number> = {
+  const logs: ShardLogSource<number> = {
     hold: async (shard) => shard,
     release: () => {},
     async cut(all) {

@@ -23,7 +23,7 @@ export async function* storeFileBlocks(dataDir: string, disk: Disk): StoreFileCh
 async function* treeBlocks(directory: string, disk: Disk): StoreFileChunks {
   if (!(await disk.exists(`${directory}/base.mdb`))) return { min: 0, max: 0 };
   // The module is loaded lazily, so that simulations do not need the native library.
-  const { HeldLmdbFile } = await import("../../store/lmdb/held-lmdb-file.ts");
+  const { LmdbFileSnapshot: HeldLmdbFile } = await import("../../store/lmdb/held-lmdb-file.ts");
   const file = await HeldLmdbFile.open(disk, directory);
   try {
     yield { kind: "file", path: "store/base.mdb" };

@@ -17,7 +17,7 @@ export function unfinishedLogPath(path: string): string {
 }
 
 /** Creates the directory if it is missing. Throws ALREADY_EXISTS unless it is empty. */
-export async function beginCopy(disk: Disk, path: string): Promise<void> {
+export async function beginDirectoryCopy(disk: Disk, path: string): Promise<void> {
   const made = disk.makeDirectory(path).catch((error: unknown) => {
     if (systemErrorCode(error) !== "EEXIST") throw error;
     const text = `${path} is a file: the last argument must be a new or empty directory`;
@@ -32,7 +32,7 @@ export async function beginCopy(disk: Disk, path: string): Promise<void> {
 }
 
 /** Marks the copy as complete. The store and the log must already be on disk. */
-export async function finishCopy(disk: Disk, path: string): Promise<void> {
+export async function finishDirectoryCopy(disk: Disk, path: string): Promise<void> {
   await disk.syncDirectory(path);
   await disk.rename(unfinishedLogPath(path), `${path}/records`);
   await disk.syncDirectory(path);

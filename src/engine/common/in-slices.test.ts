@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { forEachInSlices } from "./in-slices.ts";
+import { forEachInTimeSlices } from "./in-slices.ts";
 
-test("forEachInSlices() processes items in order and yields during long work", async () => {
+test("forEachInTimeSlices() processes items in order and yields during long work", async () => {
   let now = 0;
   let turns = 0;
   const clock = {
@@ -17,9 +17,9 @@ test("forEachInSlices() processes items in order and yields during long work", a
     now += ms;
     done.push(item);
   };
-  await forEachInSlices([1, 2, 3, 4], work(0), clock);
+  await forEachInTimeSlices([1, 2, 3, 4], work(0), clock);
   assert.equal(turns, 0);
-  await forEachInSlices([5, 6, 7, 8], work(4), clock);
+  await forEachInTimeSlices([5, 6, 7, 8], work(4), clock);
   assert.equal(turns, 1);
   assert.deepEqual(done, [1, 2, 3, 4, 5, 6, 7, 8]);
 });

@@ -4,7 +4,7 @@ import type { Clock } from "../../ports/clock.ts";
 const SLICE_MS = 5;
 
 /** Calls `work` for each item in order, yielding to the event loop between time slices. */
-export async function forEachInSlices<T>(
+export async function forEachInTimeSlices<T>(
   items: Iterable<T>,
   work: (item: T) => void,
   clock: Pick<Clock, "monotonic" | "soon">,

@@ -7,7 +7,7 @@ const LIMIT_MAX = 10_000;
 /**
  * Returns the requested page size or the default. Throws INVALID_ARGUMENT unless it is 1 to 10,000.
  */
-export function pageLimit(limit: number | undefined): number {
+export function resolvePageLimit(limit: number | undefined): number {
   if (limit === undefined) return LIMIT_DEFAULT;
   if (Number.isInteger(limit) && limit >= 1 && limit <= LIMIT_MAX) return limit;
   throw new CronosError(

@@ -16,7 +16,7 @@ import {
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
 import { topicRefName, topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
-import { LONG_NAME_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
+import { SHORTENED_NAME_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
 import { blockPrefix, chunkPrefix, readWindowStatsKey } from "../../models/series/catalog/rows.ts";
 
@@ -132,7 +132,7 @@ function seriesRowName(row: Key): string {
 /** Makes a name printable: control characters become \xhh, and invalid UTF-8 becomes "?". */
 function printable(name: Key): string {
   // Treat a long name as truncated, because its row key contains only a prefix and a hash.
-  const isCut = name.length >= LONG_NAME_BYTES || name.length > SHOWN_MAX;
+  const isCut = name.length >= SHORTENED_NAME_BYTES || name.length > SHOWN_MAX;
   const text = keyToBytes(name.slice(0, SHOWN_MAX)).toString("utf8");
   const readable = text.replaceAll(/[\p{Cc}\ufffd]/gu, (character) => {
     if (character === "\ufffd") return "?";

@@ -135,7 +135,7 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
 });
 
 /** Returns a frozen copy of the default settings with `overrides` applied. */
-export function engineSettings(overrides: Partial<EngineSettings> = {}): EngineSettings {
+export function resolveEngineSettings(overrides: Partial<EngineSettings> = {}): EngineSettings {
   return Object.freeze({ ...defaultEngineSettings, ...overrides });
 }
 

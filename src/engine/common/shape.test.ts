@@ -3,7 +3,7 @@ import { test } from "node:test";
 import {
   bytes,
   checkShape,
-  fields,
+  objectWithFields,
   flag,
   int64,
   listOf,
@@ -12,7 +12,7 @@ import {
   recordOf,
   shapeError,
   text,
-  value,
+  storableValue,
 } from "./shape.ts";
 import type { Shape } from "./shape.ts";
 
@@ -20,7 +20,7 @@ interface Options {
   readonly name: string;
   readonly size?: number;
 }
-const options = fields<Options>({ name: text, size: optional(number) }, ["createdAt"]);
+const options = objectWithFields<Options>({ name: text, size: optional(number) }, ["createdAt"]);
 
 test("accepts() distinguishes valid from invalid values", () => {
   const inherited: object = Object.create({ other: 1 }, { name: { value: "a", enumerable: true } });
@@ -28,7 +28,7 @@ test("accepts() distinguishes valid from invalid values", () => {
     [text, ["", "a"], [undefined, null, 5]],
     [flag, [true, false, null], [1, "true", undefined]],
     [bytes, ["a", Buffer.alloc(1), new Int8Array(1)], [5, new Float64Array(1), [1], null]],
-    [value, ["a", Buffer.alloc(1), 5, 5n], [Number.NaN, true, {}, undefined]],
+    [storableValue, ["a", Buffer.alloc(1), 5, 5n], [Number.NaN, true, {}, undefined]],
     [int64, [5, -5n, 2n ** 63n - 1n, -(2n ** 63n)], [2n ** 63n, 0.5, 2 ** 60, "5"]],
     [listOf(text), [[], ["a"]], ["a", [5], undefined]],
     [recordOf(text), [{}, { a: "b" }], [["a"], { a: 5 }, null, Buffer.alloc(1)]],

@@ -45,17 +45,17 @@ function simple(expected: string, accepts: Shape["accepts"]): Shape {
 export const anyValue = simple("a value", () => true);
 export const text = simple("text", (value) => typeof value === "string");
 export const number = simple("a number", (value) => typeof value === "number");
-export const func = simple("a function", (value) => typeof value === "function");
+export const functionShape = simple("a function", (value) => typeof value === "function");
 export const object = simple("an object", (value) => typeof value === "object" && value !== null);
 /** Accepts a boolean, or null, which some callers pass to mean "not set". */
 export const flag = simple("true or false", (given) => {
   return typeof given === "boolean" || given === null;
 });
 /** Like `flag`, but also accepts 1 and 0 for backward compatibility. */
-export const flagOrBit = simple("true or false", (given) => {
+export const booleanOrBit = simple("true or false", (given) => {
   return flag.accepts(given) || given === 0 || given === 1;
 });
-export const signal = simple("an AbortSignal", (value) => {
+export const abortSignalShape = simple("an AbortSignal", (value) => {
   return typeof value === "object" && value !== null && "aborted" in value;
 });
 
@@ -63,7 +63,7 @@ export const signal = simple("an AbortSignal", (value) => {
 export const bytes = simple("text or bytes", isBytesOrText);
 
 /** Accepts a value to be stored. A number is stored as its decimal text. */
-export const value: Shape = {
+export const storableValue: Shape = {
   expected: "text, bytes or a number",
   accepts: (given) => isBytesOrText(given) || isFiniteNumber(given),
   toWire: stringifyIfNumber,
@@ -166,7 +166,7 @@ export type FieldShapes<T> = { readonly [Name in keyof T]-?: Shape };
  * Accepts an object that has only the given fields. An undefined field counts as absent. The
  * `ignored` fields are tolerated too, because callers pass results back in as arguments.
  */
-export function fields<T extends object>(
+export function objectWithFields<T extends object>(
   shapes: FieldShapes<T>,
   ignored: readonly string[] = [],
 ): Shape {

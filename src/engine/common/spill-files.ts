@@ -24,7 +24,7 @@ const KEPT_PART_MAX = 1 / 2;
  */
 const MEMTABLE_FACTOR = 4;
 
-export interface SpillParts {
+export interface SpillDependencies {
   readonly disk: Disk;
   readonly settings: Pick<EngineSettings, "diskReserveBytes" | "memtableBytes">;
   readonly warn: (message: string) => void;
@@ -32,20 +32,20 @@ export interface SpillParts {
 
 export class SpillFiles {
   readonly #path: string;
-  readonly #parts: SpillParts;
+  readonly #parts: SpillDependencies;
   readonly #open = new Set<SpillFile>();
   readonly #removals = new Set<Promise<void>>();
   #number = 0;
   /** The number of bytes that may be written before the free space is checked again. */
   #allowedBytes = 0;
 
-  private constructor(path: string, parts: SpillParts) {
+  private constructor(path: string, parts: SpillDependencies) {
     this.#path = path;
     this.#parts = parts;
   }
 
   /** Deletes leftover spill files. The caller must hold the directory's lock. */
-  static async open(path: string, parts: SpillParts): Promise<SpillFiles> {
+  static async open(path: string, parts: SpillDependencies): Promise<SpillFiles> {
     const files = new SpillFiles(path, parts);
     for (const name of await parts.disk.list(path)) {
       if (fileName.test(name)) await files.#remove(`${path}/${name}`);

@@ -17,7 +17,7 @@ import { makeIndexesStale } from "../../../test/support/stale-indexes.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { Engine } from "../engine.ts";
 import { noMetrics } from "../common/metrics.ts";
-import { engineSettings } from "../common/settings.ts";
+import { resolveEngineSettings } from "../common/settings.ts";
 import type { IndexRequest } from "./documents-api.ts";
 
 const collation = { locale: "en", strength: 2 };
@@ -223,7 +223,11 @@ test("a follower neither uses nor rebuilds a stale index: its leader does", asyn
     }
   };
   await catchUp(async () => {});
-  const parts = { random: new SeededRandom(1), settings: engineSettings({}), metrics: noMetrics };
+  const parts = {
+    random: new SeededRandom(1),
+    settings: resolveEngineSettings({}),
+    metrics: noMetrics,
+  };
   const follower = Engine.follow({ ...parts, rows, base, clock, warn: assert.fail });
   const check = async (): Promise<void> => {
     // A follower shows new records only after a pause.

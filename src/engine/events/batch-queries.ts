@@ -10,7 +10,7 @@ import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import { findBatch, readBatchChildren } from "../../models/events/results/batch-rows.ts";
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
+import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 import type { Page } from "./page.ts";
 import type { BatchChildrenQuery, BatchInfo } from "./results-api.ts";
 import type { TopicVisibilityFilter } from "./topic-admin.ts";
@@ -39,7 +39,7 @@ export function readBatchChildrenPage(
   const batch = visibleBatch(view, id);
   if (batch === undefined) throw unknownBatchError(id);
   if (!/^\d{1,9}$/.test(after)) throwInvalidPageToken(after);
-  const limit = pageLimit(query.limit);
+  const limit = resolvePageLimit(query.limit);
   const room = new PageByteBudget();
   const items: BatchChild[] = [];
   for (const child of readBatchChildren(view.rows, batch, Number(after))) {

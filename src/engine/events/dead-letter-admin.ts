@@ -18,7 +18,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { DeadLetter, DeadLetterQuery, DeadLetterSelector, Page } from "./events-api.ts";
-import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
+import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 
 /** The encoded overhead of a dead letter's own fields: numbers, field tags and lengths. */
 const LETTER_BYTES = 32;
@@ -41,7 +41,7 @@ export class DeadLetterAdmin {
   list(query: WithTopicRef<DeadLetterQuery>): Page<DeadLetter> {
     const topic = this.#model.catalog.get(query.topic);
     const filter = this.#filter(topic, query);
-    const limit = pageLimit(query.limit);
+    const limit = resolvePageLimit(query.limit);
     const after =
       query.after === undefined ? undefined : decodeDeadLetterPageToken(query.after, topic);
     const { letters, next } = readDeadLetters(this.#shard.current, filter, { after, limit });

@@ -24,7 +24,7 @@ import type {
   StoredEvent,
 } from "./events-api.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
+import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 
 /** A page token's bytes: due u48, partition u16, offset u48, big-endian. */
 const TOKEN_BYTES = 14;
@@ -91,7 +91,7 @@ export class EventQueries {
     const page = await listPending(this.#model.reads, topic, {
       after: after === undefined ? positionBefore(from) : decodePendingToken(after),
       to,
-      limit: pageLimit(query.limit),
+      limit: resolvePageLimit(query.limit),
     });
     if (page.next === undefined) return { items: page.items };
     return { items: page.items, next: encodePendingPageToken(page.next) };

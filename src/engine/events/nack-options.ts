@@ -1,12 +1,12 @@
 /** Checks the options of ack() and nack(), and turns them into the outcome of a delivery. */
 import type { FailureOutcome, SuccessOutcome } from "../../models/events/deliveries/settler.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
-import { checkShape, fields, flag, number, optional, text } from "../common/shape.ts";
+import { checkShape, objectWithFields, flag, number, optional, text } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { NackOptions } from "./events-api.ts";
 import type { AckOptions } from "./results-api.ts";
 
-export const nackOptionsShape = fields<NackOptions>({
+export const nackOptionsShape = objectWithFields<NackOptions>({
   delayMs: optional(number),
   stack: optional(text),
   final: optional(flag),

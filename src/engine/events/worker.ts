@@ -16,7 +16,7 @@ import { WORKER_GROUP_NAME_DEFAULT } from "../../models/events/results/event-res
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, untraced } from "../../ports/tracing.ts";
-import { checkShape, fields, number, optional } from "../common/shape.ts";
+import { checkShape, objectWithFields, number, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
 import { runInHandlerSpan } from "./event-spans.ts";
@@ -34,7 +34,7 @@ const RESUBSCRIBE_MS = 1000;
 const WARN_INTERVAL_MS = 1000;
 
 type CloseOptions = NonNullable<Parameters<EventWorker["close"]>[0]>;
-const closeOptions = fields<CloseOptions>({ timeoutMs: optional(number) });
+const closeOptions = objectWithFields<CloseOptions>({ timeoutMs: optional(number) });
 
 export interface WorkerDependencies {
   readonly clock: Clock;

@@ -1,18 +1,18 @@
 /** Access to keys across all shards, for the monitor's listings and bulk deletions. */
 import type { Key } from "../../base/key.ts";
-import type { KeySlice, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
+import type { KeyScanProgress, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 
 export interface KeyPrefixScope {
   readonly namespace: string;
   readonly prefix: Key;
 }
 
-export interface AllKeysApi {
+export interface CrossShardKeysApi {
   /** Like scanKeySlice(), across all shards. */
   slice(
     place: KeyPrefixScope,
     scan: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
-  ): Promise<KeySlice>;
+  ): Promise<KeyScanProgress>;
   /** Like findNearestKey(), across all shards. */
   neighbour(
     place: KeyPrefixScope,

@@ -5,25 +5,25 @@
  */
 import {
   namespaceBeingRemovedError,
-  missingNamespace,
+  noSuchNamespaceErrorWithHint,
 } from "../../models/namespaces/namespace-error.ts";
 import { namespaceState } from "../../models/namespaces/namespaces.ts";
 import type { NamespaceState } from "../../models/namespaces/namespaces.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
-export interface AssumedNamespace {
+export interface ExpectedNamespace {
   readonly name: string;
   readonly id: NamespaceState;
 }
 
-export function assumedNamespaceIn(view: ReadView, name: string): AssumedNamespace {
+export function readExpectedNamespace(view: ReadView, name: string): ExpectedNamespace {
   return { name, id: namespaceState(view, name) };
 }
 
 /** Returns the namespace, or throws the error that a real lookup would throw. */
-export function requireLiveNamespace(assumed: AssumedNamespace): SessionNamespace {
-  if (assumed.id === "missing") throw missingNamespace(assumed.name);
+export function requireLiveNamespace(assumed: ExpectedNamespace): SessionNamespace {
+  if (assumed.id === "missing") throw noSuchNamespaceErrorWithHint(assumed.name);
   if (assumed.id === "removed") throw namespaceBeingRemovedError(assumed.name);
   return assumed as SessionNamespace;
 }

@@ -15,10 +15,10 @@ import {
   setElement,
   trimList,
 } from "../../models/keys/lists/lists.ts";
-import { ResultLimit } from "../../models/keys/result-limit.ts";
+import { ResultSizeLimiter } from "../../models/keys/result-limit.ts";
 import { addToSet, readSet, removeFromSet } from "../../models/keys/sets/sets.ts";
 import { sortKeyRangeOf } from "../../models/keys/sorted/ranges.ts";
-import type { ValueRange } from "../../models/keys/sorted/ranges.ts";
+import type { ScoreOrLexRange } from "../../models/keys/sorted/ranges.ts";
 import type { ScoredMember } from "../../models/keys/sorted/sorted-set.ts";
 import {
   addToSortedSet,
@@ -26,7 +26,7 @@ import {
   readSortedSet,
   removeFromSortedSet,
   removeSortedRange,
-  sortedRange,
+  readSortedSetRange,
 } from "../../models/keys/sorted/sorted-sets.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type {
@@ -41,7 +41,7 @@ import type {
 } from "./collections-api.ts";
 import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
-import { copyBytes, keyOf, storedBytes } from "./zmap-scope.ts";
+import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
 type ModelFunction<Request, Result> = (tx: Transaction, keys: KeyContext, of: Request) => Result;
 
@@ -65,23 +65,25 @@ class CollectionScope {
 
 export class ListsInTransaction extends CollectionScope implements ListScope {
   push(key: Bytes, ...given: Value[]): number {
-    const values = given.map(storedBytes);
-    return this.write(key, pushElements, { key: keyOf(key), end: "right", values });
+    const values = given.map(valueToBytes);
+    return this.write(key, pushElements, { key: toBinaryKey(key), end: "right", values });
   }
 
   unshift(key: Bytes, ...given: Value[]): number {
-    const values = given.map(storedBytes).toReversed();
-    return this.write(key, pushElements, { key: keyOf(key), end: "left", values });
+    const values = given.map(valueToBytes).toReversed();
+    return this.write(key, pushElements, { key: toBinaryKey(key), end: "left", values });
   }
 
   pop(key: Bytes): Buffer | undefined {
     return copyBytes(
-      this.write(key, popElements, { key: keyOf(key), end: "right", count: 1 })?.[0],
+      this.write(key, popElements, { key: toBinaryKey(key), end: "right", count: 1 })?.[0],
     );
   }
 
   shift(key: Bytes): Buffer | undefined {
-    return copyBytes(this.write(key, popElements, { key: keyOf(key), end: "left", count: 1 })?.[0]);
+    return copyBytes(
+      this.write(key, popElements, { key: toBinaryKey(key), end: "left", count: 1 })?.[0],
+    );
   }
 
   take(key: Bytes): Buffer | undefined {
@@ -93,52 +95,59 @@ export class ListsInTransaction extends CollectionScope implements ListScope {
   }
 
   length(key: Bytes): number {
-    return this.read(key, listLength, keyOf(key));
+    return this.read(key, listLength, toBinaryKey(key));
   }
 
   at(key: Bytes, index: number): Buffer | undefined {
-    return copyBytes(this.read(key, getElement, { key: keyOf(key), index }));
+    return copyBytes(this.read(key, getElement, { key: toBinaryKey(key), index }));
   }
 
   set(key: Bytes, index: number, value: Value): void {
-    this.write(key, setElement, { key: keyOf(key), index, value: storedBytes(value) });
+    this.write(key, setElement, { key: toBinaryKey(key), index, value: valueToBytes(value) });
   }
 
   range(key: Bytes, start = 0, stop = -1): Buffer[] {
-    const values = this.read(key, getElements, { key: keyOf(key), start, stop });
+    const values = this.read(key, getElements, { key: toBinaryKey(key), start, stop });
     return values.map((value) => Buffer.from(value));
   }
 
   trim(key: Bytes, start: number, stop: number): void {
-    this.write(key, trimList, { key: keyOf(key), start, stop });
+    this.write(key, trimList, { key: toBinaryKey(key), start, stop });
   }
 
   remove(key: Bytes, value: Value, count = 0): number {
-    return this.write(key, removeElements, { key: keyOf(key), value: storedBytes(value), count });
+    return this.write(key, removeElements, {
+      key: toBinaryKey(key),
+      value: valueToBytes(value),
+      count,
+    });
   }
 }
 
 export class SetsInTransaction extends CollectionScope implements SetScope {
   add(key: Bytes, ...members: Value[]): number {
-    return this.write(key, addToSet, { key: keyOf(key), members: members.map(memberOf) });
+    return this.write(key, addToSet, { key: toBinaryKey(key), members: members.map(memberOf) });
   }
 
   delete(key: Bytes, ...members: Value[]): number {
-    return this.write(key, removeFromSet, { key: keyOf(key), members: members.map(memberOf) });
+    return this.write(key, removeFromSet, {
+      key: toBinaryKey(key),
+      members: members.map(memberOf),
+    });
   }
 
   has(key: Bytes, member: Value): boolean {
-    return this.read(key, readSet, keyOf(key))?.has(memberOf(member)) ?? false;
+    return this.read(key, readSet, toBinaryKey(key))?.has(memberOf(member)) ?? false;
   }
 
   size(key: Bytes): number {
-    return this.read(key, readSet, keyOf(key))?.size ?? 0;
+    return this.read(key, readSet, toBinaryKey(key))?.size ?? 0;
   }
 
   members(key: Bytes, { after, limit }: SetPageOptions = {}): Buffer[] {
-    const set = this.read(key, readSet, keyOf(key));
+    const set = this.read(key, readSet, toBinaryKey(key));
     if (set === undefined || limit === 0) return [];
-    const result = new ResultLimit();
+    const result = new ResultSizeLimiter();
     return Array.from(set.members(after === undefined ? after : memberOf(after), limit), (each) => {
       result.add(each.length);
       return keyToBytes(each);
@@ -146,7 +155,7 @@ export class SetsInTransaction extends CollectionScope implements SetScope {
   }
 }
 
-export class SortedInTransaction extends CollectionScope implements SortedScope {
+export class SortedSetsInTransaction extends CollectionScope implements SortedScope {
   add(key: Bytes, entry: SortedEntry<Value>, options?: SortedAddOptions): boolean {
     return this.addMany(key, [entry], options) > 0;
   }
@@ -154,22 +163,23 @@ export class SortedInTransaction extends CollectionScope implements SortedScope 
   addMany(key: Bytes, given: readonly SortedEntry<Value>[], options: SortedAddOptions = {}) {
     const { only, onlyIf } = options;
     const entries = given.map(({ member, score }) => ({ member: memberOf(member), score }));
-    return this.write(key, addToSortedSet, { key: keyOf(key), entries, only, onlyIf }).added;
+    return this.write(key, addToSortedSet, { key: toBinaryKey(key), entries, only, onlyIf }).added;
   }
 
   increment(key: Bytes, member: Value, by = 1): number {
     const entries = [{ member: memberOf(member), score: by }];
     return (
-      this.write(key, addToSortedSet, { key: keyOf(key), entries, increments: true }).score ?? by
+      this.write(key, addToSortedSet, { key: toBinaryKey(key), entries, increments: true }).score ??
+      by
     );
   }
 
   score(key: Bytes, member: Value): number | undefined {
-    return this.read(key, readSortedSet, keyOf(key))?.scoreOf(memberOf(member));
+    return this.read(key, readSortedSet, toBinaryKey(key))?.scoreOf(memberOf(member));
   }
 
   rank(key: Bytes, given: Value, options?: { readonly reverse?: boolean }): number | undefined {
-    const set = this.read(key, readSortedSet, keyOf(key));
+    const set = this.read(key, readSortedSet, toBinaryKey(key));
     const member = memberOf(given);
     const score = set?.scoreOf(member);
     if (set === undefined || score === undefined) return undefined;
@@ -178,33 +188,36 @@ export class SortedInTransaction extends CollectionScope implements SortedScope 
   }
 
   size(key: Bytes): number {
-    return this.read(key, readSortedSet, keyOf(key))?.size ?? 0;
+    return this.read(key, readSortedSet, toBinaryKey(key))?.size ?? 0;
   }
 
   count(key: Bytes, bounds: ScoreBounds): number {
-    const set = this.read(key, readSortedSet, keyOf(key));
+    const set = this.read(key, readSortedSet, toBinaryKey(key));
     return set?.countIn(sortKeyRangeOf(set, scoreRange(bounds))) ?? 0;
   }
 
   range(key: Bytes, options: SortedRangeOptions = {}): SortedEntry[] {
     const { offset = 0, limit: count = -1 } = options;
     const query = { range: scoreRange(options), reverse: options.reverse === true, offset, count };
-    return sortedRange(this.read(key, readSortedSet, keyOf(key)), query).map(entryOf);
+    return readSortedSetRange(this.read(key, readSortedSet, toBinaryKey(key)), query).map(entryOf);
   }
 
   delete(key: Bytes, ...members: Value[]): number {
     return this.write(key, removeFromSortedSet, {
-      key: keyOf(key),
+      key: toBinaryKey(key),
       members: members.map(memberOf),
     });
   }
 
   deleteByScore(key: Bytes, bounds: ScoreBounds): number {
-    return this.write(key, removeSortedRange, { key: keyOf(key), range: scoreRange(bounds) });
+    return this.write(key, removeSortedRange, { key: toBinaryKey(key), range: scoreRange(bounds) });
   }
 
   deleteByRank(key: Bytes, min: number, max: number): number {
-    return this.write(key, removeSortedRange, { key: keyOf(key), range: { by: "rank", min, max } });
+    return this.write(key, removeSortedRange, {
+      key: toBinaryKey(key),
+      range: { by: "rank", min, max },
+    });
   }
 
   popMin(key: Bytes): SortedEntry | undefined {
@@ -224,19 +237,21 @@ export class SortedInTransaction extends CollectionScope implements SortedScope 
   }
 
   #pop(key: Bytes, end: "min" | "max"): SortedEntry | undefined {
-    return this.write(key, popFromSortedSet, { key: keyOf(key), end, count: 1 }).map(entryOf)[0];
+    return this.write(key, popFromSortedSet, { key: toBinaryKey(key), end, count: 1 }).map(
+      entryOf,
+    )[0];
   }
 }
 
 function memberOf(member: Value): Key {
-  return keyFromBytes(storedBytes(member));
+  return keyFromBytes(valueToBytes(member));
 }
 
 function entryOf({ member, score }: ScoredMember): SortedEntry {
   return { member: keyToBytes(member), score };
 }
 
-function scoreRange({ gt, gte = -Infinity, lt, lte = Infinity }: ScoreBounds): ValueRange {
+function scoreRange({ gt, gte = -Infinity, lt, lte = Infinity }: ScoreBounds): ScoreOrLexRange {
   return {
     by: "score",
     min: { value: Math.max(gt ?? gte, gte), isExclusive: gt !== undefined && gt >= gte },

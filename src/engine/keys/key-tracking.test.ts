@@ -1,24 +1,29 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Key } from "../../base/key.ts";
-import { KeyTracking } from "./key-tracking.ts";
-import type { KeyTracker } from "./key-tracking.ts";
+import { ClientCacheTracking } from "./key-tracking.ts";
+import type { CachingClient } from "./key-tracking.ts";
 
 const others = {};
 
-function tracker(tracking: KeyTracking, options: Partial<KeyTracker> = {}) {
+function tracker(tracking: ClientCacheTracking, options: Partial<CachingClient> = {}) {
   const heard: string[] = [];
   const forget = (keys: readonly Key[] | undefined): void => void heard.push(keys?.join() ?? "all");
   const id = tracking.newId();
   return { id, ignored: undefined, mayKnow: () => true, forget, heard, ...options };
 }
 
-function change(tracking: KeyTracking, key: Key, by: object = others, namespaceId = 0): void {
+function change(
+  tracking: ClientCacheTracking,
+  key: Key,
+  by: object = others,
+  namespaceId = 0,
+): void {
   tracking.changed({ key, by, namespaceId, namespace: "global" });
 }
 
-test("KeyTracking notifies a key's readers once, within its namespace", () => {
-  const tracking = new KeyTracking();
+test("ClientCacheTracking notifies a key's readers once, within its namespace", () => {
+  const tracking = new ClientCacheTracking();
   const own = {};
   const a = tracker(tracking);
   const b = tracker(tracking, { ignored: own });
@@ -46,8 +51,8 @@ test("KeyTracking notifies a key's readers once, within its namespace", () => {
   );
 });
 
-test("KeyTracking batches the notifications for a prefix", async () => {
-  const tracking = new KeyTracking();
+test("ClientCacheTracking batches the notifications for a prefix", async () => {
+  const tracking = new ClientCacheTracking();
   const own = {};
   const all = tracker(tracking);
   const some = tracker(tracking, { ignored: own, mayKnow: ({ key }) => key !== "a:secret" });
@@ -61,8 +66,8 @@ test("KeyTracking batches the notifications for a prefix", async () => {
   assert.equal(tracking.prefixCount, 1);
 });
 
-test("KeyTracking evicts the oldest keys above its limits and notifies their readers", () => {
-  const tracking = new KeyTracking();
+test("ClientCacheTracking evicts the oldest keys above its limits and notifies their readers", () => {
+  const tracking = new ClientCacheTracking();
   const one = tracker(tracking);
   tracking.add(one, []);
   tracking.keysMax = 3;

@@ -23,8 +23,8 @@ const KEYS_MAX = 1_000_000;
 const DROPPED_SINGLY_MAX = 10_000;
 
 /** A client that caches keys. */
-export interface KeyTracker {
-  /** A unique id from KeyTracking.newId(). */
+export interface CachingClient {
+  /** A unique id from ClientCacheTracking.newId(). */
   readonly id: number;
   /** The client's own operation context, if it does not want invalidations for its own writes. */
   readonly ignored: object | undefined;
@@ -41,16 +41,16 @@ export interface ChangedKey extends NotifiedKey {
 }
 
 /** Forwards changes to the trackers in other shards' processes. */
-export interface RemoteTrackers {
+export interface RemoteCachingClients {
   readonly isOn: boolean;
   changed(change: ChangedKey): void;
   /** Called when the first local tracker is added or the last one is removed. */
   toggled(): void;
 }
 
-export class KeyTracking {
-  others: RemoteTrackers | undefined;
-  readonly #trackers = new Map<number, KeyTracker>();
+export class ClientCacheTracking {
+  others: RemoteCachingClients | undefined;
+  readonly #trackers = new Map<number, CachingClient>();
   /** The tracker ids for each namespace and key. Some ids may belong to removed trackers. */
   readonly #readers = new Map<Key, number | Set<number>>();
   /** The eviction cursor, which walks the keys in insertion order. */
@@ -59,7 +59,7 @@ export class KeyTracking {
   #keptBytes = 0;
   #keysMax = KEYS_MAX;
   #lastId = 0;
-  readonly #prefixes = new Map<Key, Set<KeyTracker>>();
+  readonly #prefixes = new Map<Key, Set<CachingClient>>();
   /** Changes waiting to be sent to the prefix trackers as one batch. */
   #changes: ChangedKey[] = [];
 
@@ -100,7 +100,7 @@ export class KeyTracking {
   }
 
   /** Registers a tracker. Any `prefixes` are added to those that it already tracks. */
-  add(tracker: KeyTracker, prefixes: readonly Key[]): void {
+  add(tracker: CachingClient, prefixes: readonly Key[]): void {
     this.#trackers.set(tracker.id, tracker);
     if (this.#trackers.size === 1) this.others?.toggled();
     for (const prefix of prefixes) {
@@ -109,7 +109,7 @@ export class KeyTracking {
   }
 
   /** Unregisters a tracker. The entries for its keys are cleaned up lazily. */
-  remove(tracker: KeyTracker): void {
+  remove(tracker: CachingClient): void {
     if (!this.#trackers.delete(tracker.id)) return;
     for (const [prefix, trackers] of this.#prefixes) {
       if (trackers.delete(tracker) && trackers.size === 0) this.#prefixes.delete(prefix);
@@ -120,7 +120,7 @@ export class KeyTracking {
   }
 
   /** Records that the tracker has read the keys, so that it is notified when they change. */
-  remember({ id }: KeyTracker, namespaceId: number, keys: readonly Key[]): void {
+  remember({ id }: CachingClient, namespaceId: number, keys: readonly Key[]): void {
     const namespace = keyU32(namespaceId);
     for (const key of keys) {
       const row = joinKey(namespace, key);
@@ -139,7 +139,7 @@ export class KeyTracking {
   }
 
   /** Whether the tracker has read the key since its last invalidation. */
-  isReadBy({ id }: KeyTracker, namespaceId: number, key: Key): boolean {
+  isReadBy({ id }: CachingClient, namespaceId: number, key: Key): boolean {
     const readers = this.#readers.get(joinKey(keyU32(namespaceId), key));
     return typeof readers === "object" ? readers.has(id) : readers === id;
   }

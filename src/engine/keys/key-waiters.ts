@@ -44,7 +44,7 @@ export interface KeyWaitRequest<T> extends AwaitedKeys {
   readonly group?: string;
 }
 
-export interface KeyWait<T> {
+export interface KeyWaitHandle<T> {
   /**
    * The attempt's result, which may not be durable yet. It is undefined after a timeout or
    * cancel().
@@ -54,7 +54,8 @@ export interface KeyWait<T> {
   cancel(): void;
 }
 
-export interface WatchRequest extends AwaitedKeys, Pick<KeyWaitRequest<unknown>, "noticesRemoval"> {
+export interface RemoteKeyWaitRequest
+  extends AwaitedKeys, Pick<KeyWaitRequest<unknown>, "noticesRemoval"> {
   /**
    * True if the command in the other process may remove elements. Later waiters are then served
    * only after that process has handled its notification.
@@ -111,18 +112,18 @@ export class KeyWaiters {
   /**
    * Waits for writes to the keys. The caller must have just tried them against the newest state.
    */
-  wait<T>(request: KeyWaitRequest<T>): KeyWait<T> {
+  wait<T>(request: KeyWaitRequest<T>): KeyWaitHandle<T> {
     return this.#add(request, undefined);
   }
 
   /**
    * Holds a queue position for a waiter in another process until cancel(). It removes no elements.
    */
-  watch(request: WatchRequest, offer: Offer): KeyWait<unknown> {
+  watch(request: RemoteKeyWaitRequest, offer: Offer): KeyWaitHandle<unknown> {
     return this.#add({ ...request, attempt: () => undefined }, { offer, isWrite: request.isWrite });
   }
 
-  #add<T>(request: KeyWaitRequest<T>, watcher: Waiter["watcher"]): KeyWait<T> {
+  #add<T>(request: KeyWaitRequest<T>, watcher: Waiter["watcher"]): KeyWaitHandle<T> {
     if (this.#isClosed) throw closedError();
     const space = request.space();
     let waiter!: Waiter;

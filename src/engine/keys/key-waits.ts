@@ -8,9 +8,9 @@ import { keyTypes } from "../../models/keys/header.ts";
 import type { KeyType } from "../../models/keys/header.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { KeyWaitOptions } from "./collections-api.ts";
-import type { KeyWait } from "./key-waiters.ts";
+import type { KeyWaitHandle } from "./key-waiters.ts";
 import type { Bytes } from "./zmap-api.ts";
-import { keyOf } from "./zmap-scope.ts";
+import { toBinaryKey } from "./zmap-scope.ts";
 
 /**
  * The longest single wait. Longer waits are split, so that a server does not keep the call of a
@@ -28,16 +28,16 @@ export interface AwaitedKey {
   readonly signal: AbortSignal | undefined;
 }
 
-export interface KeyWaits {
+export interface KeyWaitProvider {
   readonly clock: Clock;
   /** Resolves as soon as the key exists, or when the timeout expires. */
   readonly until: (awaited: AwaitedKey) => Promise<unknown>;
 }
 
-export interface WaitingTarget {
+export interface BlockingCallTarget {
   readonly namespace: string;
   /** Provides blocking. It is absent inside a transaction, where calls return immediately. */
-  readonly waits?: KeyWaits | undefined;
+  readonly waits?: KeyWaitProvider | undefined;
 }
 
 const list = { type: keyTypes.list, operation: "list.wait" };
@@ -53,7 +53,7 @@ const awaitedBy: Readonly<Record<string, Pick<AwaitedKey, "type" | "operation">>
  * Wraps a blocking operation so that `run` is retried until it has a result. Other operations are
  * returned unchanged.
  */
-export function withWaiting<Target extends WaitingTarget>(
+export function withBlockingRetry<Target extends BlockingCallTarget>(
   name: string,
   run: (target: Target, args: readonly unknown[]) => unknown,
 ): typeof run {
@@ -72,7 +72,7 @@ export function withWaiting<Target extends WaitingTarget>(
       signal?.throwIfAborted();
       const alive = waits.clock.keepAlive();
       try {
-        await waits.until({ ...awaited, namespace, key: keyOf(key), timeoutMs, signal });
+        await waits.until({ ...awaited, namespace, key: toBinaryKey(key), timeoutMs, signal });
       } finally {
         alive.cancel();
       }
@@ -82,7 +82,7 @@ export function withWaiting<Target extends WaitingTarget>(
 
 /** Returns the wait's result, and cancels the wait if `signal` aborts. */
 export function abortableWait(
-  wait: KeyWait<unknown>,
+  wait: KeyWaitHandle<unknown>,
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
   const cancel = (): void => wait.cancel();

@@ -22,12 +22,16 @@ import { keyTypes } from "../../models/keys/header.ts";
 import type { KeyType, KeyTypeName } from "../../models/keys/header.ts";
 import type { KeyContext, NewExpiry } from "../../models/keys/keys.ts";
 import { shortenLongName } from "../../models/keys/rows.ts";
-import { getString, incrementString, setStringIf } from "../../models/keys/strings.ts";
+import { getString, incrementString, setStringWithOptions } from "../../models/keys/strings.ts";
 import { keyTypeInfo } from "../../models/keys/key-types.ts";
 import type { SetOptions } from "../../models/keys/strings.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { ListsInTransaction, SetsInTransaction, SortedInTransaction } from "./collection-scopes.ts";
+import {
+  ListsInTransaction,
+  SetsInTransaction,
+  SortedSetsInTransaction,
+} from "./collection-scopes.ts";
 import type { ListScope, SetScope, SortedScope } from "./collections-api.ts";
 import type {
   HashEntry,
@@ -39,13 +43,13 @@ import type {
 } from "./keys-api.ts";
 import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
-import { copyBytes, keyOf, storedBytes } from "./zmap-scope.ts";
+import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
 /** The number of keys examined per page of a scan. */
 const PAGE_KEYS = 256;
 
 /** Returns the key operations bound to a running transaction and a keyspace. */
-export function keysScope(tx: Transaction, keys: KeyContext): KeysScope {
+export function createKeysScope(tx: Transaction, keys: KeyContext): KeysScope {
   return new KeysInTransaction(tx, keys);
 }
 
@@ -56,18 +60,18 @@ export interface ScanPage {
 }
 
 /** Returns the position at which a scan starts. */
-export function scanStart({ after }: KeyScanOptions): Key {
-  return after === undefined ? "" : `${shortenLongName(keyOf(after))}\0`;
+export function keyScanStartPosition({ after }: KeyScanOptions): Key {
+  return after === undefined ? "" : `${shortenLongName(toBinaryKey(after))}\0`;
 }
 
 /** Reads the page of a scan that starts at `from`. */
-export function scanPage(
+export function readKeyScanPage(
   view: ReadView,
   keys: KeyContext,
   { from, options }: { readonly from: Key; readonly options: KeyScanOptions },
 ): ScanPage {
   const { type } = options;
-  const match = options.match === undefined ? undefined : keyOf(options.match);
+  const match = options.match === undefined ? undefined : toBinaryKey(options.match);
   // Skip the rows that sort before the pattern's literal prefix.
   const first =
     match === undefined ? "" : shortenLongName(globPrefix(match)).slice(0, PREFIX_BYTES_MAX);
@@ -109,18 +113,20 @@ class KeysInTransaction implements KeysScope {
   }
 
   get sorted(): SortedScope {
-    return new SortedInTransaction(this.#tx, this.#keys);
+    return new SortedSetsInTransaction(this.#tx, this.#keys);
   }
 
   get(key: Bytes): Buffer | undefined {
-    return translateKeyErrors(key, () => copyBytes(getString(this.#tx, this.#keys, keyOf(key))));
+    return translateKeyErrors(key, () =>
+      copyBytes(getString(this.#tx, this.#keys, toBinaryKey(key))),
+    );
   }
 
   set(key: Bytes, value: Value, options: KeySetOptions = {}): KeySetResult {
     const rules = setRules(options, this.#keys.now);
     return writeKeyAtomically(this.#tx, key, () => {
-      const request = { ...rules, key: keyOf(key), value: storedBytes(value) };
-      const { stored, old } = setStringIf(this.#tx, this.#keys, request);
+      const request = { ...rules, key: toBinaryKey(key), value: valueToBytes(value) };
+      const { stored, old } = setStringWithOptions(this.#tx, this.#keys, request);
       return { stored, old: copyBytes(old) };
     });
   }
@@ -128,7 +134,7 @@ class KeysInTransaction implements KeysScope {
   delete(...names: Bytes[]): number {
     const tx = this.#tx;
     const keys = this.#keys;
-    const deleted = (): Bytes[] => names.filter((name) => deleteKey(tx, keys, keyOf(name)));
+    const deleted = (): Bytes[] => names.filter((name) => deleteKey(tx, keys, toBinaryKey(name)));
     return writeKeyAtomically(tx, names[0] ?? "", () => deleted().length);
   }
 
@@ -139,22 +145,24 @@ class KeysInTransaction implements KeysScope {
 
   expire(key: Bytes, ms: number): boolean {
     const expiresAt = expiryAfter("ms", ms, { unitMs: 1, now: this.#keys.now, min: 0 });
-    const expiry = { key: keyOf(key), expiresAt, condition: {} };
+    const expiry = { key: toBinaryKey(key), expiresAt, condition: {} };
     return writeKeyAtomically(this.#tx, key, () => expireKey(this.#tx, this.#keys, expiry));
   }
 
   ttl(key: Bytes): number | undefined {
-    const expiry = expiryOfKey(this.#tx, this.#keys, keyOf(key));
+    const expiry = expiryOfKey(this.#tx, this.#keys, toBinaryKey(key));
     if (expiry === -2) return undefined;
     return expiry === -1 ? Number.POSITIVE_INFINITY : expiry - this.#keys.now;
   }
 
   persist(key: Bytes): boolean {
-    return writeKeyAtomically(this.#tx, key, () => persistKey(this.#tx, this.#keys, keyOf(key)));
+    return writeKeyAtomically(this.#tx, key, () =>
+      persistKey(this.#tx, this.#keys, toBinaryKey(key)),
+    );
   }
 
   increment(key: Bytes, by: bigint | number = 1n): bigint {
-    const increment = { key: keyOf(key), by: BigInt(by) };
+    const increment = { key: toBinaryKey(key), by: BigInt(by) };
     return writeKeyAtomically(this.#tx, key, () =>
       incrementString(this.#tx, this.#keys, increment),
     );
@@ -166,16 +174,16 @@ class KeysInTransaction implements KeysScope {
   }
 
   *scan(options: KeyScanOptions = {}): Generator<Buffer> {
-    let from: Key | undefined = scanStart(options);
+    let from: Key | undefined = keyScanStartPosition(options);
     while (from !== undefined) {
-      const page: ScanPage = scanPage(this.#tx, this.#keys, { from, options });
+      const page: ScanPage = readKeyScanPage(this.#tx, this.#keys, { from, options });
       yield* page.keys;
       from = page.next;
     }
   }
 
   #typeOf(key: Bytes): KeyType | undefined {
-    return typeOfKey(this.#tx, this.#keys, keyOf(key));
+    return typeOfKey(this.#tx, this.#keys, toBinaryKey(key));
   }
 }
 
@@ -189,28 +197,28 @@ class HashesInTransaction implements HashScope {
   }
 
   get(key: Bytes, field: Bytes): Buffer | undefined {
-    const place = { key: keyOf(key), name: keyOf(field) };
+    const place = { key: toBinaryKey(key), name: toBinaryKey(field) };
     return translateKeyErrors(key, () => copyBytes(getField(this.#tx, this.#keys, place)));
   }
 
   set(key: Bytes, fields: Readonly<Record<string, Value>>): number {
     const pairs = Object.entries(fields).map(([field, value]) => {
-      return [keyOf(field), storedBytes(value)] as const;
+      return [toBinaryKey(field), valueToBytes(value)] as const;
     });
     if (pairs.length === 0) return 0;
     return writeKeyAtomically(this.#tx, key, () => {
-      return setFields(this.#tx, this.#keys, { key: keyOf(key), fields: pairs });
+      return setFields(this.#tx, this.#keys, { key: toBinaryKey(key), fields: pairs });
     });
   }
 
   delete(key: Bytes, ...fields: Bytes[]): number {
-    const removal = { key: keyOf(key), names: fields.map(keyOf) };
+    const removal = { key: toBinaryKey(key), names: fields.map(toBinaryKey) };
     return writeKeyAtomically(this.#tx, key, () => deleteFields(this.#tx, this.#keys, removal));
   }
 
   getAll(key: Bytes): HashEntry[] {
     const fields = translateKeyErrors(key, () =>
-      listFields(this.#tx, this.#keys, { key: keyOf(key) }),
+      listFields(this.#tx, this.#keys, { key: toBinaryKey(key) }),
     );
     return fields.map(([name, value]) => {
       return { field: keyToBytes(name), value: Buffer.from(value) };
@@ -218,7 +226,7 @@ class HashesInTransaction implements HashScope {
   }
 
   increment(key: Bytes, field: Bytes, by: bigint | number = 1n): bigint {
-    const increment = { key: keyOf(key), name: keyOf(field), by: BigInt(by) };
+    const increment = { key: toBinaryKey(key), name: toBinaryKey(field), by: BigInt(by) };
     return writeKeyAtomically(this.#tx, key, () => incrementField(this.#tx, this.#keys, increment));
   }
 }

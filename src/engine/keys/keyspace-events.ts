@@ -13,7 +13,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { KeyHitCounters } from "../../models/keys/keys.ts";
 import { databaseOfId } from "../../models/namespaces/databases.ts";
-import { KeyTracking } from "./key-tracking.ts";
+import { ClientCacheTracking } from "./key-tracking.ts";
 import type { PubSub } from "./pubsub.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
@@ -49,7 +49,7 @@ export interface KeyspaceEvent {
 export class KeyspaceEvents {
   readonly #pubsub: PubSub;
   /** The state of client-side caching (CLIENT TRACKING). */
-  readonly tracking = new KeyTracking();
+  readonly tracking = new ClientCacheTracking();
   #setting = "";
   #letters = "";
   /** The number of keys that have expired since startup or CONFIG RESETSTAT. */

@@ -5,9 +5,9 @@
  * a path may resolve to a different namespace than before.
  */
 import { keyU32, readKeyU32 } from "../../base/key.ts";
-import { countPrefix, countPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
+import { keyCountPrefix, keyCountPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
 import { DATABASE_IDS_START, pathOfId } from "../../models/namespaces/databases.ts";
-import { noSuchNamespace } from "../../models/namespaces/namespace-error.ts";
+import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
 import {
   createNamespace,
   findNamespace,
@@ -121,8 +121,8 @@ export class NamespacesService {
     const { tip } = this.#shard;
     yield* liveNamespacePaths(tip);
     const paths = (this.#paths = namespacePaths(tip));
-    for (const [row] of tip.range(countPrefix + keyU32(DATABASE_IDS_START), countPrefixEnd)) {
-      const path = pathOfId(readKeyU32(row, countPrefix.length), (id) => paths.get(id));
+    for (const [row] of tip.range(keyCountPrefix + keyU32(DATABASE_IDS_START), keyCountPrefixEnd)) {
+      const path = pathOfId(readKeyU32(row, keyCountPrefix.length), (id) => paths.get(id));
       if (path !== undefined) yield path;
     }
   }
@@ -137,7 +137,7 @@ export class NamespacesService {
 
   /** Throws NOT_FOUND if the namespace is no longer at its path. */
   check(view: ReadView, { id, name }: SessionNamespace): void {
-    if (findNamespace(view, name) !== id) throw noSuchNamespace(name);
+    if (findNamespace(view, name) !== id) throw noSuchNamespaceError(name);
   }
 
   /** Returns the namespace under its current name, or undefined if it was removed. */

@@ -19,13 +19,13 @@ import type { Increment } from "../../models/zmap/numbers.ts";
 import type { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { selectKey } from "../../models/zmap/scan.ts";
 import {
-  zchange,
+  zmodifyWithoutRead,
   zdel,
   zdelRange,
   zget,
   zgetRange,
   zset,
-  zupdate,
+  zreadModifyWrite,
 } from "../../models/zmap/zmap.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api.ts";
@@ -34,11 +34,11 @@ import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api
  * Returns the ordered-map operations bound to a running transaction and a namespace. Single-row
  * operations write as their last step, so only multi-row operations need a savepoint.
  */
-export function zmapScope(tx: Transaction, space: ZMapKeyspace): ZMapScope {
+export function createZMapScope(tx: Transaction, space: ZMapKeyspace): ZMapScope {
   return {
-    get: (key) => copyBytes(zget(tx, space, keyOf(key))),
-    set: (key, value) => zset(tx, space, { key: keyOf(key), value: storedBytes(value) }),
-    delete: (key) => zdel(tx, space, keyOf(key)),
+    get: (key) => copyBytes(zget(tx, space, toBinaryKey(key))),
+    set: (key, value) => zset(tx, space, { key: toBinaryKey(key), value: valueToBytes(value) }),
+    delete: (key) => zdel(tx, space, toBinaryKey(key)),
     deleteRange: ({ begin, end }) => {
       const range = { begin: optionalKey(begin), end: optionalKey(end) };
       tx.savepoint(() => zdelRange(tx, space, range));
@@ -48,11 +48,14 @@ export function zmapScope(tx: Transaction, space: ZMapKeyspace): ZMapScope {
       return entries.map(({ key, value }) => ({ key: keyToBytes(key), value: Buffer.from(value) }));
     },
     key: (key, selector) => {
-      const found = selectKey(tx, space, { key: keyOf(key), selector });
+      const found = selectKey(tx, space, { key: toBinaryKey(key), selector });
       return found === undefined ? undefined : keyToBytes(found);
     },
     mutate: (key, kind, param) => {
-      zchange(tx, space, { key: keyOf(key), change: createMutation(kind, bytesOf(param)) });
+      zmodifyWithoutRead(tx, space, {
+        key: toBinaryKey(key),
+        change: createMutation(kind, bytesOf(param)),
+      });
     },
     i64: numbers(tx, space, i64),
     f64: numbers(tx, space, f64),
@@ -90,12 +93,12 @@ function numbers<T, Taken>(
 ): ZMapNumbers<T, Taken> {
   return {
     get: (key) => {
-      const value = zget(tx, space, keyOf(key));
+      const value = zget(tx, space, toBinaryKey(key));
       return value === undefined ? undefined : format.decode(value);
     },
-    set: (key, value) => zset(tx, space, { key: keyOf(key), value: format.encode(value) }),
+    set: (key, value) => zset(tx, space, { key: toBinaryKey(key), value: format.encode(value) }),
     increment: (key, delta) => {
-      zupdate(tx, space, { key: keyOf(key), change: format.increment(delta) });
+      zreadModifyWrite(tx, space, { key: toBinaryKey(key), change: format.increment(delta) });
     },
   };
 }
@@ -115,12 +118,12 @@ function rangeOf({ begin, end, limit, reverse }: ZMapRange): Parameters<typeof z
 }
 
 /** Converts a user-supplied key to the binary string used in row keys. */
-export function keyOf(bytes: Bytes): Key {
+export function toBinaryKey(bytes: Bytes): Key {
   return keyFromBytes(bytesOf(bytes));
 }
 
 function optionalKey(bytes: Bytes | undefined): Key | undefined {
-  return bytes === undefined ? undefined : keyOf(bytes);
+  return bytes === undefined ? undefined : toBinaryKey(bytes);
 }
 
 /** Encodes a string as UTF-8 and passes bytes through. Throws INVALID_ARGUMENT for other types. */
@@ -135,7 +138,7 @@ export function bytesOf(bytes: Bytes): Uint8Array {
 }
 
 /** Converts a value to the bytes to store. A number becomes its decimal text. */
-export function storedBytes(value: Value): Uint8Array {
+export function valueToBytes(value: Value): Uint8Array {
   return bytesOf(stringifyIfNumber(value));
 }
 

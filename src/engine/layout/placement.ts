@@ -18,7 +18,7 @@ const idBytes = Buffer.alloc(4);
  * Returns the hash slot of a namespace's ordered map. "global" has hash slot 0, which stays on the
  * meta shard.
  */
-export function orderedMapSlot(namespaceId: number): number {
+export function orderedMapHashSlot(namespaceId: number): number {
   idBytes.writeUInt32BE(namespaceId);
   return crc16(idBytes) % SLOT_COUNT;
 }
@@ -41,14 +41,14 @@ export class ShardPlacement extends SlotMap {
   }
 
   ownerOfMap(namespaceId: number): number {
-    return this.maps.ownerOf(orderedMapSlot(namespaceId));
+    return this.maps.ownerOf(orderedMapHashSlot(namespaceId));
   }
 
   /**
    * Returns the shard that the namespace's map is moving from, or undefined if it is not moving.
    */
   sourceOfMap(namespaceId: number): number | undefined {
-    return this.maps.sourceOf(orderedMapSlot(namespaceId));
+    return this.maps.sourceOf(orderedMapHashSlot(namespaceId));
   }
 
   /** Returns the shards from which `owner` is receiving ordered maps. */

@@ -7,10 +7,10 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { documentsPrefix } from "../../models/documents/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { preparedKind, rowsWithPrefix } from "./rows.ts";
+import { preparedTransactionPrefix, rowsWithPrefix } from "./rows.ts";
 
 export function protectPreparedTransactions(shard: Shard): void {
-  if (rowsWithPrefix(shard.tip, preparedKind, 1).length === 0) return;
+  if (rowsWithPrefix(shard.tip, preparedTransactionPrefix, 1).length === 0) return;
   const check = (row: Key): void => {
     if (!row.startsWith(documentsPrefix)) return;
     throw new CronosError("UNAVAILABLE", "Cross-shard transactions are being recovered");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { hasReachedMapVersion, reachedVersionKey } from "./rows.ts";
+import { hasReachedMapVersion, completedMapVersionKey } from "./rows.ts";
 
 test("all shards know the completed map version, also in an older directory", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -13,7 +13,9 @@ test("all shards know the completed map version, also in an older directory", as
   };
   assert.deepEqual(reached(version), [true, true, true]);
   assert.deepEqual(reached(version - 1), [false, false, false]);
-  await all.until(all.engine(0).shardParts.shard.execute((tx) => tx.delete(reachedVersionKey)));
+  await all.until(
+    all.engine(0).shardParts.shard.execute((tx) => tx.delete(completedMapVersionKey)),
+  );
   assert.deepEqual(reached(version), [false, false, false]);
   await all.until(all.shards(0).balancer.whenReached());
   assert.deepEqual(reached(version), [true, true, true]);

@@ -29,19 +29,19 @@ import type { ReadView, Row } from "../../store/base-tree.ts";
 import { ShardPlacement } from "./placement.ts";
 import type { StoredPlacement } from "./placement.ts";
 
-export const identityKey: Key = `X${keyU8(0)}`;
+export const shardIdentityKey: Key = `X${keyU8(0)}`;
 export const slotMapKey: Key = `X${keyU8(1)}`;
-export const preparedKind: Key = `X${keyU8(2)}`;
-export const decisionKind: Key = `X${keyU8(3)}`;
-export const incomingKeyKind: Key = `X${keyU8(4)}`;
-export const planKey: Key = `X${keyU8(5)}`;
-export const pointsMapKey: Key = `X${keyU8(6)}`;
+export const preparedTransactionPrefix: Key = `X${keyU8(2)}`;
+export const commitDecisionPrefix: Key = `X${keyU8(3)}`;
+export const incomingKeyPrefix: Key = `X${keyU8(4)}`;
+export const shardPlanKey: Key = `X${keyU8(5)}`;
+export const pointsSlotMapKey: Key = `X${keyU8(6)}`;
 export const leftoverPointsKey: Key = `X${keyU8(7)}`;
-export const bypassKey: Key = `X${keyU8(8)}`;
+export const seriesFeedBypassKey: Key = `X${keyU8(8)}`;
 export const nextPlacementKey: Key = `X${keyU8(9)}`;
-export const receivedMapsKind: Key = `X${keyU8(10)}`;
-export const logEndKind: Key = `X${keyU8(12)}`;
-export const reachedVersionKey: Key = `X${keyU8(13)}`;
+export const receivedMapsPrefix: Key = `X${keyU8(10)}`;
+export const logEndPrefix: Key = `X${keyU8(12)}`;
+export const completedMapVersionKey: Key = `X${keyU8(13)}`;
 
 export const noBytes = new Uint8Array(0);
 
@@ -52,7 +52,7 @@ export interface ShardIdentity {
 }
 
 export function readShardIdentity(view: ReadView): ShardIdentity | undefined {
-  const row = view.get(identityKey);
+  const row = view.get(shardIdentityKey);
   return row && decodeJsonRowValue<ShardIdentity>(row);
 }
 
@@ -69,7 +69,7 @@ export function decodePlacement(row: Uint8Array | undefined): ShardPlacement {
  * the hash slot map assigns them to.
  */
 export function hasReachedMapVersion(view: ReadView, version: number): boolean {
-  const row = view.get(reachedVersionKey);
+  const row = view.get(completedMapVersionKey);
   return (row === undefined ? 0 : decodeJsonRowValue<number>(row)) === version;
 }
 
@@ -84,7 +84,7 @@ export function rowsWithPrefix(view: ReadView, prefix: Key, limit = Infinity): R
  * Returns the number of shards that may hold keys, maps or points. `view` must be the meta shard's.
  */
 export function storedShardCount(view: ReadView): number {
-  const keys = [slotMapKey, nextPlacementKey, pointsMapKey, leftoverPointsKey];
+  const keys = [slotMapKey, nextPlacementKey, pointsSlotMapKey, leftoverPointsKey];
   return Math.max(...keys.map((key) => decodePlacement(view.get(key)).shards.length));
 }
 

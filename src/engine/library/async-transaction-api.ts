@@ -78,6 +78,6 @@ export interface RemoteTransaction {
 }
 
 /** The members that jobs/ adds on top of the engine's and the client's implementations. */
-export type JobMembers = "jobs" | "workflows" | "jobsIn" | "workflowsIn";
+export type JobApiMemberNames = "jobs" | "workflows" | "jobsIn" | "workflowsIn";
 
-export type CoreTransaction = Omit<RemoteTransaction, JobMembers>;
+export type CoreTransaction = Omit<RemoteTransaction, JobApiMemberNames>;

@@ -7,22 +7,22 @@ import type { DocumentSource } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { withArgumentChecks } from "../operations/check-calls.ts";
-import { checkedRemoteBucket } from "../operations/document-operations.ts";
+import { withAsyncBucketArgumentChecks } from "../operations/document-operations.ts";
 import { remoteEventScopeSignatures } from "../operations/event-operations.ts";
-import { checkedSeriesWrites } from "../operations/series-operations.ts";
+import { withSeriesWriteArgumentChecks } from "../operations/series-operations.ts";
 import type { LineWriteRequest } from "../series/results/write-service.ts";
 import { lineWriteRequestOf } from "../series/statements/series-api.ts";
 import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
-import type { AwaitedCalls } from "./awaited-calls.ts";
+import type { TransactionCallTracker } from "./awaited-calls.ts";
 import type { ConnectionProvider, TransactOptions } from "./run-transaction.ts";
 import { runTransaction } from "./run-transaction.ts";
 import {
   checkBucketName,
-  checkedRemoteKeys,
-  checkedRemoteZMap,
+  withAsyncKeysArgumentChecks,
+  withAsyncZMapArgumentChecks,
   checkNamespace,
 } from "./transact-arguments.ts";
-import { TransactionSlots } from "./transaction-slots.ts";
+import { TransactionLimiter } from "./transaction-slots.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
 /** The maximum number of concurrent transactions per database object. Additional ones wait. */
@@ -37,7 +37,7 @@ const checkedEventChanges = withArgumentChecks<RemoteTransactionEvents>(
  * A transaction's operations, without argument validation. An omitted namespace means the default
  * namespace.
  */
-export interface TransactionData extends ItemLimit {
+export interface UncheckedTransactionApi extends ItemLimit {
   readonly now: number;
   events(namespace?: string): RemoteTransactionEvents;
   keys(namespace?: string): KeysApi;
@@ -58,11 +58,11 @@ export type TransactionTracker = <T>(transact: () => Promise<T>) => Promise<T>;
  * Builds an async transact(). `openLane` is called once per transaction, and its result supplies
  * the connection for every attempt.
  */
-export function asyncTransact(
+export function createAsyncTransact(
   openLane: () => ConnectionProvider<CoreTransaction> & { close(): void },
   track: TransactionTracker = (transact) => transact(),
 ): AsyncTransact {
-  const slots = new TransactionSlots(TRANSACTIONS_MAX);
+  const slots = new TransactionLimiter(TRANSACTIONS_MAX);
   const transact: AsyncTransact = async (operation, options = {}) => {
     const lane = openLane();
     try {
@@ -77,7 +77,10 @@ export function asyncTransact(
 }
 
 /** Builds the `tx` object, which validates arguments and registers every call in `calls`. */
-export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): CoreTransaction {
+export function createCheckedTransaction(
+  data: UncheckedTransactionApi,
+  calls: TransactionCallTracker,
+): CoreTransaction {
   const eventsIn = (namespace?: string): RemoteTransactionEvents => {
     return calls.watched(checkedEventChanges(data.events(namespace)), "events.");
   };
@@ -90,21 +93,26 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
     },
     keys: (namespace) => {
       if (namespace !== undefined) checkNamespace(namespace, "keys");
-      return calls.watched(checkedRemoteKeys(data.keys(namespace), data.commandItemsMax), "keys.");
+      return calls.watched(
+        withAsyncKeysArgumentChecks(data.keys(namespace), data.commandItemsMax),
+        "keys.",
+      );
     },
     zmap: (namespace) => {
       if (namespace !== undefined) checkNamespace(namespace, "zmap");
-      return calls.watched(checkedRemoteZMap(data.zmap(namespace)), "zmap.");
+      return calls.watched(withAsyncZMapArgumentChecks(data.zmap(namespace)), "zmap.");
     },
     bucket: <T extends object>(name: string, namespace?: string) => {
       checkBucketName(name);
       if (namespace !== undefined) checkNamespace(namespace, "bucket");
-      const checked = checkedRemoteBucket(createBucketApi(data.documents(namespace), name));
+      const checked = withAsyncBucketArgumentChecks(
+        createBucketApi(data.documents(namespace), name),
+      );
       return calls.watched(checked, "bucket.") as Omit<BucketApi<T>, "watch">;
     },
     series: (database) => {
       checkShape(text, database, "tx.series() database");
-      const checked = checkedSeriesWrites({
+      const checked = withSeriesWriteArgumentChecks({
         write: async (input, options) => {
           const request = lineWriteRequestOf(database, input, options);
           // The lines are copied because the caller may reuse its buffer before the commit.

@@ -69,7 +69,7 @@ function namesOf(api: object): string[] {
   return names;
 }
 
-export class AwaitedCalls {
+export class TransactionCallTracker {
   readonly #open = new Set<Operation<unknown>>();
   /** The error of the first operation that failed without being awaited. */
   #failure: { readonly reason: unknown } | undefined;

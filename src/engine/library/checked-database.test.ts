@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 import { openLibrary } from "../../../test/support/library-database.ts";
 
-test("checkedMembers() has functions that can be used without their objects", async (t) => {
+test("withDatabaseArgumentChecks() has functions that can be used without their objects", async (t) => {
   const db = await openLibrary(t);
   const { set, get } = db.keys;
   await set("a", 5);
@@ -17,14 +17,14 @@ test("checkedMembers() has functions that can be used without their objects", as
   assert.equal(seen, 7n);
 });
 
-test("checkedMembers() has functions that test doubles can replace", async (t) => {
+test("withDatabaseArgumentChecks() has functions that test doubles can replace", async (t) => {
   const db = await openLibrary(t);
   const publish = mock.method(db.events, "publish", async () => "published");
   assert.equal(await db.events.publish({ topic: "t", id: "a", at: 1, payload: "x" }), "published");
   assert.equal(publish.mock.callCount(), 1);
 });
 
-test("checkedMembers() refuses to be used in a function of a transaction", async (t) => {
+test("withDatabaseArgumentChecks() refuses to be used in a function of a transaction", async (t) => {
   const db = await openLibrary(t);
   for (const use of [() => db.events, () => db.keys, () => db.zmap(), () => db.series("a")]) {
     await assert.rejects(

@@ -4,33 +4,43 @@
  *
  * Protocols do not use this wrapper, because they check types when they decode a request.
  */
-import { bucketName, checkedBucket } from "../operations/document-operations.ts";
-import { withArgumentChecks, returnsChecked, takesArguments } from "../operations/check-calls.ts";
+import { bucketNameShape, withBucketArgumentChecks } from "../operations/document-operations.ts";
+import {
+  withArgumentChecks,
+  withCheckedResult,
+  defineCallSignature,
+} from "../operations/check-calls.ts";
 import type { CoreTransaction } from "./async-transaction-api.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
 import { closeTimeoutMs } from "./close-options.ts";
 import {
-  checkedKeys,
-  checkedNamespaces,
-  checkedZMap,
+  withKeysArgumentChecks,
+  withNamespacesArgumentChecks,
+  withZMapArgumentChecks,
   keyOperations,
-  mapOperations,
+  orderedMapOperations,
 } from "../operations/key-operations.ts";
-import { checkedEvents, libraryEventOperations } from "../operations/event-operations.ts";
-import { checkedSeries } from "../operations/series-operations.ts";
+import {
+  withEventsArgumentChecks,
+  libraryEventOperations,
+} from "../operations/event-operations.ts";
+import { withSeriesArgumentChecks } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";
-import { checkedTransactionScope } from "./checked-scope.ts";
-import type { CoreDatabase, CoreNamespace, CoreScope } from "./database-api.ts";
+import { withTransactionArgumentChecks } from "./checked-scope.ts";
+import type { CoreDatabase, CoreNamespace, CoreTransactionScope } from "./database-api.ts";
 import type { TransactVariants } from "./either-transact.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
-const bucket = returnsChecked(takesArguments({ name: bucketName }), checkedBucket);
+const bucket = withCheckedResult(
+  defineCallSignature({ name: bucketNameShape }),
+  withBucketArgumentChecks,
+);
 
 const checkedNamespace = withArgumentChecks<CoreNamespace>("namespace()", {
   name: "data",
   events: libraryEventOperations,
   keys: keyOperations,
-  zmap: mapOperations,
+  zmap: orderedMapOperations,
   bucket,
 });
 
@@ -40,30 +50,35 @@ export type DatabaseMembers = Omit<CoreDatabase, "transact">;
 type Functions = Pick<DatabaseMembers, "namespace" | "bucket" | "zmap" | "series">;
 
 const checkedFunctions = withArgumentChecks<Functions>("db", {
-  namespace: returnsChecked(takesArguments({ name: namespaceName }), checkedNamespace),
+  namespace: withCheckedResult(defineCallSignature({ name: namespaceName }), checkedNamespace),
   bucket,
-  zmap: returnsChecked(takesArguments({ namespace: optional(namespaceName) }), checkedZMap),
-  series: returnsChecked(takesArguments({ database: text }), checkedSeries),
+  zmap: withCheckedResult(
+    defineCallSignature({ namespace: optional(namespaceName) }),
+    withZMapArgumentChecks,
+  ),
+  series: withCheckedResult(defineCallSignature({ database: text }), withSeriesArgumentChecks),
 });
 
 export interface EmbeddedDatabase extends CoreDatabase, ItemLimit {
   readonly transactAsync: AsyncTransact;
 }
 
-export function checkedTransact(
+export function createCheckedTransact(
   db: EmbeddedDatabase,
-): TransactVariants<CoreScope, CoreTransaction> {
+): TransactVariants<CoreTransactionScope, CoreTransaction> {
   return {
     sync: (operation) =>
-      db.transact((tx) => operation(checkedTransactionScope(tx, db.commandItemsMax))),
+      db.transact((tx) => operation(withTransactionArgumentChecks(tx, db.commandItemsMax))),
     async: db.transactAsync,
   };
 }
 
-export function checkedMembers(db: DatabaseMembers & ItemLimit): DatabaseMembers {
-  const eventsOf = memoized(checkedEvents);
-  const keysOf = memoized((keys: DatabaseMembers["keys"]) => checkedKeys(keys, db.commandItemsMax));
-  const namespacesOf = memoized(checkedNamespaces);
+export function withDatabaseArgumentChecks(db: DatabaseMembers & ItemLimit): DatabaseMembers {
+  const eventsOf = memoized(withEventsArgumentChecks);
+  const keysOf = memoized((keys: DatabaseMembers["keys"]) =>
+    withKeysArgumentChecks(keys, db.commandItemsMax),
+  );
+  const namespacesOf = memoized(withNamespacesArgumentChecks);
   const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db, db.commandItemsMax);
   const close = async (options?: unknown): Promise<void> => {
     return db.close({ timeoutMs: closeTimeoutMs(options) });

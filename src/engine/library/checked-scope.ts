@@ -1,40 +1,50 @@
 /** Validates the arguments of the operations on a synchronous transaction's `tx` object. */
-import type { CoreScope } from "./database-api.ts";
+import type { CoreTransactionScope } from "./database-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { KeysScope } from "../keys/keys-api.ts";
 import type { ZMapScope } from "../keys/zmap-api.ts";
-import { bucketName, checkedBucketScope } from "../operations/document-operations.ts";
-import { withArgumentChecks, returnsChecked, takesArguments } from "../operations/check-calls.ts";
-import { keyOperations, mapScopeOperations } from "../operations/key-operations.ts";
+import {
+  bucketNameShape,
+  withBucketScopeArgumentChecks,
+} from "../operations/document-operations.ts";
+import {
+  withArgumentChecks,
+  withCheckedResult,
+  defineCallSignature,
+} from "../operations/check-calls.ts";
+import { keyOperations, orderedMapScopeOperations } from "../operations/key-operations.ts";
 import { eventScopeSignatures } from "../operations/event-operations.ts";
-import { checkedSeriesScope } from "../operations/series-operations.ts";
+import { withSeriesScopeArgumentChecks } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";
 
-const inNamespace = takesArguments({ namespace: namespaceName });
-const inSomeNamespace = takesArguments({ namespace: optional(namespaceName) });
+const inNamespace = defineCallSignature({ namespace: namespaceName });
+const inSomeNamespace = defineCallSignature({ namespace: optional(namespaceName) });
 
-export const checkedTransactionScope = withArgumentChecks<CoreScope>(
+export const withTransactionArgumentChecks = withArgumentChecks<CoreTransactionScope>(
   "tx",
   {
     now: "data",
     events: eventScopeSignatures,
-    eventsIn: returnsChecked(
+    eventsIn: withCheckedResult(
       inNamespace,
       withArgumentChecks<EventsScope>("tx.eventsIn()", eventScopeSignatures, "values"),
     ),
-    keys: returnsChecked(
+    keys: withCheckedResult(
       inSomeNamespace,
       withArgumentChecks<KeysScope>("tx.keys()", keyOperations, "values"),
     ),
-    zmap: returnsChecked(
+    zmap: withCheckedResult(
       inSomeNamespace,
-      withArgumentChecks<ZMapScope>("tx.zmap()", mapScopeOperations, "values"),
+      withArgumentChecks<ZMapScope>("tx.zmap()", orderedMapScopeOperations, "values"),
     ),
-    bucket: returnsChecked(
-      takesArguments({ name: bucketName, namespace: optional(namespaceName) }),
-      checkedBucketScope,
+    bucket: withCheckedResult(
+      defineCallSignature({ name: bucketNameShape, namespace: optional(namespaceName) }),
+      withBucketScopeArgumentChecks,
     ),
-    series: returnsChecked(takesArguments({ database: text }), checkedSeriesScope),
+    series: withCheckedResult(
+      defineCallSignature({ database: text }),
+      withSeriesScopeArgumentChecks,
+    ),
   },
   "values",
 );

@@ -1,12 +1,12 @@
 /** The options of db.close(). */
 import type { CloseOptions } from "./database-api.ts";
 import { checkDelay } from "../events/check-delay.ts";
-import { checkShape, fields, number, optional } from "../common/shape.ts";
+import { checkShape, objectWithFields, number, optional } from "../common/shape.ts";
 
 /** How long close() waits for running handlers. */
 const CLOSE_MS_DEFAULT = 30_000;
 
-const closeOptions = fields<CloseOptions>({ timeoutMs: optional(number) });
+const closeOptions = objectWithFields<CloseOptions>({ timeoutMs: optional(number) });
 
 /**
  * Returns the timeout from close()'s options, or throws INVALID_ARGUMENT. An argument that is not a

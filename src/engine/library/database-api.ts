@@ -9,7 +9,7 @@ import type { KeysApi, KeysScope } from "../keys/keys-api.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { SeriesApi, SeriesScope } from "../series/statements/series-api.ts";
 import type { ZMapApi, ZMapScope } from "../keys/zmap-api.ts";
-import type { JobMembers, RemoteTransaction } from "./async-transaction-api.ts";
+import type { JobApiMemberNames, RemoteTransaction } from "./async-transaction-api.ts";
 import type { JobsApi, JobsScope } from "./jobs-api.ts";
 import type { TransactOptions } from "./run-transaction.ts";
 import type { WorkflowsApi, WorkflowsScope } from "./workflows-api.ts";
@@ -103,16 +103,16 @@ export interface Database {
   close(): Promise<void>;
 }
 
-export type CoreScope = Omit<TransactionScope, JobMembers>;
-export type CoreNamespace = Omit<Namespace, JobMembers>;
+export type CoreTransactionScope = Omit<TransactionScope, JobApiMemberNames>;
+export type CoreNamespace = Omit<Namespace, JobApiMemberNames>;
 
 /**
  * The part of Database that the engine implements. It has no jobs and only synchronous
  * transactions.
  */
-export interface CoreDatabase extends Omit<Database, JobMembers | "namespace" | "transact"> {
+export interface CoreDatabase extends Omit<Database, JobApiMemberNames | "namespace" | "transact"> {
   namespace(name: string): CoreNamespace;
-  transact<T>(operation: (tx: CoreScope) => T): Promise<T>;
+  transact<T>(operation: (tx: CoreTransactionScope) => T): Promise<T>;
 }
 
 /** Options of db.close(). */

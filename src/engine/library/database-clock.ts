@@ -11,7 +11,7 @@ import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./da
 const patienceMsDefault = 1000;
 
 /** The `db.clock` of a database that uses the system clock. */
-export class MachineClock implements DatabaseClock {
+export class SystemDatabaseClock implements DatabaseClock {
   readonly #clock: Clock;
 
   constructor(clock: Clock) {

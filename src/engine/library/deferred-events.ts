@@ -15,14 +15,16 @@ import type { EventChange } from "./event-change.ts";
 /** The approximate storage overhead of an event, excluding its payload. */
 const EVENT_ROWS_BYTES = 512;
 
-export interface DeferredEventsParts {
+export interface DeferredEventsDependencies {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** Queues a change for commit. `heldBytes` estimates how much it will write. */
   atCommit(change: EventChange, heldBytes: number): void;
 }
 
-export function deferredEvents(parts: DeferredEventsParts): RemoteTransactionEvents {
+export function createDeferredEventsApi(
+  parts: DeferredEventsDependencies,
+): RemoteTransactionEvents {
   const defer = async (change: EventChange, bytes = 0): Promise<void> => {
     parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
   };

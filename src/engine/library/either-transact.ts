@@ -14,7 +14,7 @@ export interface TransactVariants<Scope = TransactionScope, Tx = RemoteTransacti
 
 type AnyOperation = (tx: TransactionScope | RemoteTransaction) => unknown;
 
-export function syncOrAsyncTransact(forms: TransactVariants): Database["transact"] {
+export function createTransactDispatcher(forms: TransactVariants): Database["transact"] {
   // This is deliberately not async: a nested call must throw rather than return an unawaited
   // promise.
   const transact = (operation: AnyOperation, options?: TransactOptions): Promise<unknown> => {

@@ -23,11 +23,15 @@ export function applyEventChange(events: EventsScope, change: EventChange): unkn
     case "reschedule":
       return events.reschedule(change.selector, change.at);
     case "settle":
-      return settleDeliveryIn(events, change.deliveryId, change.outcome);
+      return endDeliveryInTransaction(events, change.deliveryId, change.outcome);
   }
 }
 
-export function settleDeliveryIn(events: EventsScope, id: string, outcome: DeliveryOutcome): void {
+export function endDeliveryInTransaction(
+  events: EventsScope,
+  id: string,
+  outcome: DeliveryOutcome,
+): void {
   if (outcome.ok) return events.ack(id, outcome);
   const { error, delayMs, stack, isFinal: final, isPostponed = false } = outcome;
   if (isPostponed) return events.postpone(id, delayMs ?? 0);

@@ -129,7 +129,7 @@ export interface WorkManyOptions extends JobWorkOptions {
 /**
  * One result per job, or an Error that fails only that job. Returning nothing completes all jobs.
  */
-export type ManyResults<Out> = readonly (Out | Error)[] | void;
+export type WorkManyResults<Out> = readonly (Out | Error)[] | void;
 
 /** Jobs in a synchronous transaction. Use their handles after the commit. */
 export interface JobsScope {
@@ -168,7 +168,7 @@ export interface JobsApi extends TransactionJobs {
     options: WorkManyOptions,
     handler: (
       jobs: readonly { readonly data: In; readonly run: Run }[],
-    ) => ManyResults<Out> | Promise<ManyResults<Out>>,
+    ) => WorkManyResults<Out> | Promise<WorkManyResults<Out>>,
   ): EventWorker;
   /** Returns the handle of a job that was added earlier, by any process. */
   handle<In, Out>(job: Job<In, Out>, id: string): Handle<Out>;

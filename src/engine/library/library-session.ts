@@ -20,17 +20,17 @@ import { BucketCallGuard } from "../documents/library/bucket-call-guard.ts";
 import { LocalDocuments } from "../documents/library/local-documents.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
-import { deferredEvents } from "./deferred-events.ts";
+import { createDeferredEventsApi } from "./deferred-events.ts";
 import { applyEventChange } from "./event-change.ts";
 import type { EventChange } from "./event-change.ts";
 import { writeSeriesAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
-import { namespaceKeys } from "./namespace-keys.ts";
+import { createNamespaceKeysApi } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import { namespaceZMap } from "./namespace-zmap.ts";
+import { createNamespaceZMapApi } from "./namespace-zmap.ts";
 import type { NamespaceZMapOptions } from "./namespace-zmap.ts";
 
 /** A session whose keys and ordered maps are on several shards. */
@@ -45,7 +45,7 @@ export interface CrossShardSession {
   close(): void;
 }
 
-export interface LibrarySessionParts {
+export interface LibrarySessionDependencies {
   readonly session: Session;
   readonly spread?: CrossShardSession | undefined;
   readonly keys: Omit<NamespaceKeysOptions, "shard">;
@@ -59,10 +59,10 @@ export interface LibrarySessionParts {
 }
 
 export class LibrarySession {
-  readonly #parts: LibrarySessionParts;
+  readonly #parts: LibrarySessionDependencies;
   readonly #transactions: TransactionControl;
 
-  constructor(parts: LibrarySessionParts) {
+  constructor(parts: LibrarySessionDependencies) {
     this.#parts = parts;
     this.#transactions = parts.spread?.transactions ?? parts.session;
   }
@@ -125,8 +125,8 @@ export class LibrarySession {
     };
     const { shard } = zmap;
     return {
-      keys: namespaceKeys({ ...keys, shard: { execute }, namespace: name }),
-      zmap: namespaceZMap({
+      keys: createNamespaceKeysApi({ ...keys, shard: { execute }, namespace: name }),
+      zmap: createNamespaceZMapApi({
         ...zmap,
         shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() },
         namespace: name,
@@ -145,7 +145,7 @@ export class LibrarySession {
   /** Returns a namespace's event operations. Each call must resolve before the commit. */
   eventsIn(name: string): RemoteTransactionEvents {
     const { checkEvent, eventsIn, spread } = this.#parts;
-    return deferredEvents({
+    return createDeferredEventsApi({
       checkEvent,
       atCommit: (change, heldBytes) => {
         const session = this.#sessionIn(name);

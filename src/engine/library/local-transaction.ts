@@ -9,13 +9,21 @@ import { globalNamespace } from "../common/session-namespace.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import { keyOperations, mapOperations } from "../operations/key-operations.ts";
+import { keyOperations, orderedMapOperations } from "../operations/key-operations.ts";
 import { implementOperations, methodInvoker } from "../operations/operation.ts";
 import type { OperationRunner } from "../operations/operation.ts";
 import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
-import type { AsyncTransact, TransactionTracker, TransactionData } from "./async-transaction.ts";
-import { asyncTransact, checkedTransaction, transactionEndedError } from "./async-transaction.ts";
-import { AwaitedCalls } from "./awaited-calls.ts";
+import type {
+  AsyncTransact,
+  TransactionTracker,
+  UncheckedTransactionApi,
+} from "./async-transaction.ts";
+import {
+  createAsyncTransact,
+  createCheckedTransaction,
+  transactionEndedError,
+} from "./async-transaction.ts";
+import { TransactionCallTracker } from "./awaited-calls.ts";
 import type { LibrarySession } from "./library-session.ts";
 import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
@@ -30,7 +38,7 @@ export interface LocalDatabase extends ItemLimit {
   converse(): LibrarySession;
 }
 
-export function localTransact(
+export function createLocalTransact(
   db: LocalDatabase,
   clock: Clock,
   track: TransactionTracker,
@@ -40,7 +48,7 @@ export function localTransact(
     const connection = new LocalConnection(conversation, clock, db);
     return { connected: async () => connection, close: () => conversation.close() };
   };
-  return asyncTransact(openLane, track);
+  return createAsyncTransact(openLane, track);
 }
 
 class LocalConnection implements TransactionConnection<CoreTransaction> {
@@ -57,7 +65,7 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
   }
 
   lend(): TransactionAttempt<CoreTransaction> {
-    const calls = new AwaitedCalls();
+    const calls = new TransactionCallTracker();
     let isOver = false;
     const enqueue: Target["enqueue"] = (name, call) => {
       return isOver ? Promise.reject(transactionEndedError(name)) : this.#enqueue(call);
@@ -65,7 +73,7 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
     const target = (namespace: string = globalNamespace.name): Target => {
       return { conversation: this.#conversation, namespace, enqueue };
     };
-    const data: TransactionData = {
+    const data: UncheckedTransactionApi = {
       now: this.#clock.now(),
       commandItemsMax: this.#limit.commandItemsMax,
       events: (namespace) => queuedEvents(target(namespace)),
@@ -77,7 +85,7 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
       },
     };
     return {
-      lent: checkedTransaction(data, calls),
+      lent: createCheckedTransaction(data, calls),
       allDone: () => calls.allDone(),
       end: () => void (isOver = true),
     };
@@ -118,7 +126,7 @@ function queued(model: "keys" | "zmap", name: string): OperationRunner<Target> {
 const queuedKeys = implementOperations<KeysApi, Target>(keyOperations, (name) =>
   queued("keys", name),
 );
-const queuedMap = implementOperations<ZMapApi, Target>(mapOperations, (name) =>
+const queuedMap = implementOperations<ZMapApi, Target>(orderedMapOperations, (name) =>
   queued("zmap", name),
 );
 

@@ -10,10 +10,10 @@ import { onNextTick } from "../../ports/machine-time.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { abortableWait, withWaiting } from "../keys/key-waits.ts";
-import type { KeyWaits, WaitingTarget } from "../keys/key-waits.ts";
+import { abortableWait, withBlockingRetry } from "../keys/key-waits.ts";
+import type { KeyWaitProvider, BlockingCallTarget } from "../keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
-import { keysScope, scanPage, scanStart } from "../keys/keys-scope.ts";
+import { createKeysScope, readKeyScanPage, keyScanStartPosition } from "../keys/keys-scope.ts";
 import type { ScanPage } from "../keys/keys-scope.ts";
 import type { SharedKeyState } from "../keys/shared-key-state.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
@@ -27,20 +27,26 @@ export interface NamespaceKeysOptions {
   readonly namespaces: NamespacesService;
 }
 
-type Target = NamespaceKeysOptions & WaitingTarget;
+type Target = NamespaceKeysOptions & BlockingCallTarget;
 
-export const namespaceKeys = implementOperations<KeysApi, Target>(keyOperations, (name) => {
-  if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
-  const call = methodInvoker(name);
-  return withWaiting(name, (target: Target, args) => {
-    return execute(target, (tx, keys) => call(keysScope(tx, keys), args));
-  });
-});
+export const createNamespaceKeysApi = implementOperations<KeysApi, Target>(
+  keyOperations,
+  (name) => {
+    if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
+    const call = methodInvoker(name);
+    return withBlockingRetry(name, (target: Target, args) => {
+      return execute(target, (tx, keys) => call(createKeysScope(tx, keys), args));
+    });
+  },
+);
 
 /** Implements blocking on keys for a database with a single shard. */
-export function localKeyWaits(shard: Shard, parts: Omit<NamespaceKeysOptions, "shard">): KeyWaits {
-  const until: KeyWaits["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
-    const context = (): KeyContext => keyContext(shard.tip, parts, namespace);
+export function createLocalKeyWaitProvider(
+  shard: Shard,
+  parts: Omit<NamespaceKeysOptions, "shard">,
+): KeyWaitProvider {
+  const until: KeyWaitProvider["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
+    const context = (): KeyContext => resolveKeyContext(shard.tip, parts, namespace);
     if (findHeader(shard.tip, context(), key) !== undefined) return;
     const awaited = { space: () => context().space, keys: [key], type, timeoutMs };
     await abortableWait(parts.keys.waiters.wait({ ...awaited, attempt: () => true }), signal);
@@ -49,11 +55,11 @@ export function localKeyWaits(shard: Shard, parts: Omit<NamespaceKeysOptions, "s
 }
 
 async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Buffer> {
-  let from: Key | undefined = scanStart(options);
+  let from: Key | undefined = keyScanStartPosition(options);
   while (from !== undefined) {
     const start: Key = from;
     const page: ScanPage = await execute(target, (tx, keys) => {
-      return scanPage(tx, keys, { from: start, options });
+      return readKeyScanPage(tx, keys, { from: start, options });
     });
     yield* page.keys;
     from = page.next;
@@ -63,11 +69,11 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
 }
 
 function execute<T>(target: Target, run: (tx: Transaction, keys: KeyContext) => T): Promise<T> {
-  return target.shard.execute((tx) => run(tx, keyContext(tx, target, target.namespace)));
+  return target.shard.execute((tx) => run(tx, resolveKeyContext(tx, target, target.namespace)));
 }
 
 /** Returns the KeyContext of a namespace. Throws NOT_FOUND if the namespace does not exist. */
-export function keyContext(
+export function resolveKeyContext(
   view: ReadView,
   { clock, keys, namespaces }: Omit<NamespaceKeysOptions, "shard">,
   namespace: string,

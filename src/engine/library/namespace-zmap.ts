@@ -6,9 +6,9 @@ import type { Shard } from "../../shard/shard.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import { keyOf, zmapScope } from "../keys/zmap-scope.ts";
+import { toBinaryKey, createZMapScope } from "../keys/zmap-scope.ts";
 import type { ZMapWatches } from "../keys/zmap-watches.ts";
-import { mapOperations } from "../operations/key-operations.ts";
+import { orderedMapOperations } from "../operations/key-operations.ts";
 import { implementOperations, methodInvoker } from "../operations/operation.ts";
 
 export interface NamespaceZMapOptions {
@@ -23,15 +23,18 @@ interface Target extends NamespaceZMapOptions {
   readonly namespace: string;
 }
 
-export const namespaceZMap = implementOperations<ZMapApi, Target>(mapOperations, (name) => {
-  if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
-  const call = methodInvoker(name);
-  return ({ shard, namespaces, namespace }, args) => {
-    return shard.execute((tx) => {
-      return call(zmapScope(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)), args);
-    });
-  };
-});
+export const createNamespaceZMapApi = implementOperations<ZMapApi, Target>(
+  orderedMapOperations,
+  (name) => {
+    if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
+    const call = methodInvoker(name);
+    return ({ shard, namespaces, namespace }, args) => {
+      return shard.execute((tx) => {
+        return call(createZMapScope(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)), args);
+      });
+    };
+  },
+);
 
 async function watch(target: Target, ...[key, { signal } = {}]: WatchArguments): Promise<void> {
   const { shard, namespaces, watches, namespace } = target;
@@ -39,7 +42,7 @@ async function watch(target: Target, ...[key, { signal } = {}]: WatchArguments):
   // Wait for earlier writes, so that they are part of the value that the watch starts from.
   await shard.tipDurable();
   const { id } = namespaces.find(shard.tip, namespace);
-  const { changed, cancel } = watches.watch(new ZMapKeyspace(id).row(keyOf(key)));
+  const { changed, cancel } = watches.watch(new ZMapKeyspace(id).row(toBinaryKey(key)));
   if (signal === undefined) return changed;
   await new Promise<void>((resolve, reject) => {
     const abort = (): void => {

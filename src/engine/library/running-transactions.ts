@@ -6,7 +6,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
-import { localTransact } from "./local-transaction.ts";
+import { createLocalTransact } from "./local-transaction.ts";
 import type { LocalDatabase } from "./local-transaction.ts";
 
 export class RunningTransactions {
@@ -16,7 +16,7 @@ export class RunningTransactions {
 
   constructor(clock: Clock, db: LocalDatabase) {
     this.#clock = clock;
-    this.run = localTransact(db, clock, (transact) => this.#track(transact));
+    this.run = createLocalTransact(db, clock, (transact) => this.#track(transact));
   }
 
   #track<T>(transact: () => Promise<T>): Promise<T> {

@@ -1,12 +1,12 @@
 /** Validates the arguments of transact() and of the operations in an async transaction. */
-import { bucketName } from "../operations/document-operations.ts";
+import { bucketNameShape } from "../operations/document-operations.ts";
 import { withArgumentChecks } from "../operations/check-calls.ts";
-import { keyOperations, mapOperations } from "../operations/key-operations.ts";
+import { keyOperations, orderedMapOperations } from "../operations/key-operations.ts";
 import {
   checkShape,
-  fields,
+  objectWithFields,
   flag,
-  func,
+  functionShape,
   listOf,
   namespaceName,
   number,
@@ -22,30 +22,33 @@ const transactRows = {
   exclusive: optional(flag),
   retryMs: optional(number),
 };
-const transactOptions = optional(fields<TransactOptions>(transactRows));
+const transactOptions = optional(objectWithFields<TransactOptions>(transactRows));
 const redisTransactOptions = optional(
-  fields<RedisTransactOptions>({ ...transactRows, addresses: optional(listOf(text)) }),
+  objectWithFields<RedisTransactOptions>({ ...transactRows, addresses: optional(listOf(text)) }),
 );
 
 export function checkTransactArguments(operation: unknown, options: unknown): void {
-  checkShape(func, operation, "transact() operation");
+  checkShape(functionShape, operation, "transact() operation");
   checkShape(transactOptions, options, "transact() options");
 }
 
 /** Like checkTransactArguments(), but also accepts the options for a Redis client. */
 export function checkRedisTransactArguments(operation: unknown, options: unknown): void {
-  checkShape(func, operation, "transact() operation");
+  checkShape(functionShape, operation, "transact() operation");
   checkShape(redisTransactOptions, options, "transact() options");
 }
 
-const { watch: _, ...scopeRows } = mapOperations;
+const { watch: _, ...scopeRows } = orderedMapOperations;
 
 /** These wrappers validate the arguments of tx.keys() and tx.zmap() operations. */
-export const checkedRemoteKeys = withArgumentChecks<KeysApi>("tx.keys()", keyOperations);
-export const checkedRemoteZMap = withArgumentChecks<Omit<ZMapApi, "watch">>("tx.zmap()", scopeRows);
+export const withAsyncKeysArgumentChecks = withArgumentChecks<KeysApi>("tx.keys()", keyOperations);
+export const withAsyncZMapArgumentChecks = withArgumentChecks<Omit<ZMapApi, "watch">>(
+  "tx.zmap()",
+  scopeRows,
+);
 
 export function checkBucketName(name: unknown): void {
-  checkShape(bucketName, name, "tx.bucket() name");
+  checkShape(bucketNameShape, name, "tx.bucket() name");
 }
 
 export function checkNamespace(namespace: unknown, call: string): void {

@@ -9,20 +9,20 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { CoreScope } from "./database-api.ts";
+import type { CoreTransactionScope } from "./database-api.ts";
 import { RevocableTransaction } from "../keys/revocable-transaction.ts";
 
 export interface SyncTransactionRunnerOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   /** Builds the `tx` object that the function receives. */
-  readonly scopeOf: (tx: Transaction) => CoreScope;
+  readonly scopeOf: (tx: Transaction) => CoreTransactionScope;
 }
 
 export class SyncTransactionRunner {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #scopeOf: (tx: Transaction) => CoreScope;
+  readonly #scopeOf: (tx: Transaction) => CoreTransactionScope;
   #isRunning = false;
 
   constructor({ shard, clock, scopeOf }: SyncTransactionRunnerOptions) {
@@ -37,7 +37,7 @@ export class SyncTransactionRunner {
   }
 
   /** See Database.transact(). */
-  async run<T>(operation: (tx: CoreScope) => T): Promise<T> {
+  async run<T>(operation: (tx: CoreTransactionScope) => T): Promise<T> {
     let rejection: Promise<Rejection | undefined> | undefined;
     try {
       return await this.#shard.execute((tx) => {
@@ -71,7 +71,7 @@ export class SyncTransactionRunner {
     return Promise.race([rejection, later]);
   }
 
-  #call<T>(operation: (tx: CoreScope) => T, tx: Transaction): T {
+  #call<T>(operation: (tx: CoreTransactionScope) => T, tx: Transaction): T {
     const lent = new RevocableTransaction(tx);
     this.#isRunning = true;
     try {

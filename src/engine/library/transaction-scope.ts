@@ -5,30 +5,35 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { BucketsLibrary } from "../documents/library/buckets-library.ts";
 import { createEventsScope } from "../events/events-scope.ts";
-import { keysScope } from "../keys/keys-scope.ts";
-import { zmapScope } from "../keys/zmap-scope.ts";
+import { createKeysScope } from "../keys/keys-scope.ts";
+import { createZMapScope } from "../keys/zmap-scope.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import { createSeriesScope } from "../series/statements/series-api.ts";
-import type { CoreScope } from "./database-api.ts";
-import { keyContext } from "./namespace-keys.ts";
+import type { CoreTransactionScope } from "./database-api.ts";
+import { resolveKeyContext } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 
-export interface TransactionScopeParts {
+export interface TransactionScopeDependencies {
   readonly keys: NamespaceKeysOptions;
   readonly model: EventsModel;
   readonly buckets: BucketsLibrary;
   readonly series: SeriesWriteService;
 }
 
-export function transactionScope(tx: Transaction, parts: TransactionScopeParts): CoreScope {
+export function createTransactionScope(
+  tx: Transaction,
+  parts: TransactionScopeDependencies,
+): CoreTransactionScope {
   const { keys, model, buckets, series } = parts;
   const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
   return {
     now: keys.clock.now(),
     events: createEventsScope(model, tx, globalNamespace.id),
     eventsIn: (namespace) => createEventsScope(model, tx, idOf(namespace)),
-    zmap: (namespace = globalNamespace.name) => zmapScope(tx, new ZMapKeyspace(idOf(namespace))),
-    keys: (namespace = globalNamespace.name) => keysScope(tx, keyContext(tx, keys, namespace)),
+    zmap: (namespace = globalNamespace.name) =>
+      createZMapScope(tx, new ZMapKeyspace(idOf(namespace))),
+    keys: (namespace = globalNamespace.name) =>
+      createKeysScope(tx, resolveKeyContext(tx, keys, namespace)),
     bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),
     series: (database) => createSeriesScope(tx, series, database),
   };

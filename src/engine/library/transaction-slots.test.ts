@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TransactionSlots } from "./transaction-slots.ts";
+import { TransactionLimiter } from "./transaction-slots.ts";
 
-test("TransactionSlots.use() limits concurrency and keeps the order", async () => {
-  const places = new TransactionSlots(2);
+test("TransactionLimiter.use() limits concurrency and keeps the order", async () => {
+  const places = new TransactionLimiter(2);
   const log: string[] = [];
   const ends: (() => void)[] = [];
   const run = (name: string): Promise<string> => {
@@ -28,15 +28,15 @@ test("TransactionSlots.use() limits concurrency and keeps the order", async () =
 
 const nested = /Transactions cannot be nested/;
 
-function transactWith(places: TransactionSlots) {
+function transactWith(places: TransactionLimiter) {
   return <Result>(operation: () => Promise<Result>): Promise<Result> => {
     return places.refuseNested() ?? places.use(() => places.call(operation));
   };
 }
 
-test("TransactionSlots rejects nested transactions, but not ones after the outer ended", async () => {
-  const own = transactWith(new TransactionSlots(1));
-  const other = transactWith(new TransactionSlots(1));
+test("TransactionLimiter rejects nested transactions, but not ones after the outer ended", async () => {
+  const own = transactWith(new TransactionLimiter(1));
+  const other = transactWith(new TransactionLimiter(1));
   await assert.rejects(
     own(() => other(() => own(async () => "never"))),
     nested,
@@ -49,8 +49,8 @@ test("TransactionSlots rejects nested transactions, but not ones after the outer
   assert.equal(await later.end, "later");
 });
 
-test("TransactionSlots fails the outer one if nobody awaits the inner one", async () => {
-  const own = transactWith(new TransactionSlots(1));
+test("TransactionLimiter fails the outer one if nobody awaits the inner one", async () => {
+  const own = transactWith(new TransactionLimiter(1));
   await assert.rejects(
     own(async () => void own(async () => "never")),
     nested,

@@ -11,7 +11,7 @@ import { Fifo } from "../../base/fifo.ts";
 
 /** The async context of a transaction function. Unawaited code keeps it after the function ends. */
 interface Running {
-  readonly places: TransactionSlots;
+  readonly places: TransactionLimiter;
   isOver: boolean;
   /** The error to throw if the function has made a nested transact() call. */
   refusal: CronosError | undefined;
@@ -26,7 +26,7 @@ export function isInAsyncTransaction(): boolean {
   return running.getStore()?.isOver === false;
 }
 
-export class TransactionSlots {
+export class TransactionLimiter {
   #free: number;
   readonly #waiting = new Fifo<() => void>();
 

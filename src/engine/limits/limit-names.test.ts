@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { checkLimitValues, subjectKindNames, limitNames } from "./limit-names.ts";
+import { checkLimitValues, limitSubjectKindNames, limitNames } from "./limit-names.ts";
 
 test("checkLimitValues() accepts the limits in docs/reference/limits.md, and no others", () => {
   const url = new URL("../../../../docs/reference/limits.md", import.meta.url);
@@ -9,8 +9,8 @@ test("checkLimitValues() accepts the limits in docs/reference/limits.md, and no 
   for (const limit of limitNames) {
     const row = page.split("\n").find((line) => line.startsWith(`| \`${limit}\` |`)) ?? "";
     const cells = row.split(" | ").slice(1);
-    assert.equal(cells.length, subjectKindNames.length, limit);
-    for (const [at, kind] of subjectKindNames.entries()) {
+    assert.equal(cells.length, limitSubjectKindNames.length, limit);
+    for (const [at, kind] of limitSubjectKindNames.entries()) {
       const check = (): void => checkLimitValues(kind, { [limit]: 1 });
       const message = new RegExp(`^Limit ${limit} does not apply to ${kind}: .*set`);
       if (cells[at]?.startsWith("no:") === true) assert.throws(check, { message });

@@ -10,25 +10,25 @@ import { invalidField } from "../../base/invalid-argument.ts";
  * The kinds of subject (anything that can have limits) and their singular names. The keys are
  * stored in rows and must not change.
  */
-export const subjectKinds = {
+export const limitSubjectKinds = {
   users: "user",
   keys: "API key",
   namespaces: "namespace",
   databases: "database",
 } as const;
-export type SubjectKind = keyof typeof subjectKinds;
-export const subjectKindNames = Object.keys(subjectKinds) as SubjectKind[];
+export type LimitSubjectKind = keyof typeof limitSubjectKinds;
+export const limitSubjectKindNames = Object.keys(limitSubjectKinds) as LimitSubjectKind[];
 
 /** Identifies a user, API key, namespace or database. An API key is named "database/key". */
-export interface SubjectName {
-  readonly kind: SubjectKind;
+export interface LimitSubjectName {
+  readonly kind: LimitSubjectKind;
   readonly name: string;
 }
 
 interface LimitDefinition {
   /** The unit as it follows a number in a message. */
   readonly unit: string;
-  readonly kinds: readonly SubjectKind[];
+  readonly kinds: readonly LimitSubjectKind[];
   /** The advice shown if the limit is set on an unsupported kind of subject. */
   readonly instead: string;
 }
@@ -39,7 +39,7 @@ export const limitDefinitions = {
     kinds: ["users", "keys", "namespaces"],
     instead: "set it for the users and keys that use the database",
   },
-  bytesPerSecond: { unit: "bytes a second", kinds: subjectKindNames, instead: "" },
+  bytesPerSecond: { unit: "bytes a second", kinds: limitSubjectKindNames, instead: "" },
   eventsPerSecond: {
     unit: "events a second",
     kinds: ["users", "namespaces"],
@@ -79,12 +79,12 @@ export const limitNames = Object.keys(limitDefinitions) as LimitName[];
 export type LimitValues = { readonly [Name in LimitName]?: number };
 
 /** The limits that subjects of a kind can have. */
-export function limitsOfKind(kind: SubjectKind): readonly LimitName[] {
+export function limitsOfKind(kind: LimitSubjectKind): readonly LimitName[] {
   return limitNames.filter((limit) => definitionOf(limit).kinds.includes(kind));
 }
 
 /** Throws INVALID_ARGUMENT unless the limits are valid for this kind of subject. */
-export function checkLimitValues(kind: SubjectKind, values: LimitValues): void {
+export function checkLimitValues(kind: LimitSubjectKind, values: LimitValues): void {
   const given = limitNames.filter((limit) => values[limit] !== undefined);
   if (given.length === 0) {
     throw invalidField("limits", values, `at least one of ${limitsOfKind(kind).join(", ")}`);

@@ -4,13 +4,13 @@ import type { TestContext } from "node:test";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
-import type { SubjectName } from "./limit-names.ts";
+import type { LimitSubjectName } from "./limit-names.ts";
 import { visibleLimits } from "../operations/visible-limits.ts";
 import type { LimitedRequest } from "./limits.ts";
-import { ConnectionSlot } from "./connection-slot.ts";
+import { CountedConnection } from "./connection-slot.ts";
 
-const annName: SubjectName = { kind: "users", name: "ann" };
-const team: SubjectName = { kind: "namespaces", name: "team" };
+const annName: LimitSubjectName = { kind: "users", name: "ann" };
+const team: LimitSubjectName = { kind: "namespaces", name: "team" };
 
 async function setUp(t: TestContext) {
   const { engine, time } = await openLimitsTestEngine();
@@ -90,9 +90,9 @@ test("set() resets a rate's debt only if the rate changes", async (t) => {
 test("admit() counts a connection once, against its current subjects", async (t) => {
   const { limits, refusal } = await setUp(t);
   await limits.set(team, { connections: 1 });
-  const first = new ConnectionSlot("a:1");
-  const same = new ConnectionSlot("a:1");
-  const other = new ConnectionSlot();
+  const first = new CountedConnection("a:1");
+  const same = new CountedConnection("a:1");
+  const other = new CountedConnection();
   assert.deepEqual(
     [first, first, same].map((slot) => refusal({ slot })),
     ["", "", ""],
@@ -117,7 +117,7 @@ test("visibleLimits() shows a user the limits that apply to its requests", async
   await engine.series("d").query("CREATE DATABASE d; CREATE DATABASE e; GRANT READ ON d TO ann");
   const all = "users:ann users:default namespaces:other namespaces:team databases:d databases:e";
   for (const [kind, name = ""] of all.split(" ").map((each) => each.split(":"))) {
-    await limits.set({ kind: kind as SubjectName["kind"], name }, { bytesPerSecond: 1 });
+    await limits.set({ kind: kind as LimitSubjectName["kind"], name }, { bytesPerSecond: 1 });
   }
   const seenBy = (account: typeof ann): string => {
     const reports = visibleLimits(userPrincipal(account), { limits, access: engine.seriesAccess });

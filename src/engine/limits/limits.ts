@@ -11,16 +11,21 @@ import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { VerifiedApiKey } from "../series/access/series-keys.ts";
 import type { Account, Users } from "../auth/users.ts";
-import { checkLimitValues, subjectKindNames, limitsOfKind, subjectKinds } from "./limit-names.ts";
-import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
-import { Quotas } from "./quotas.ts";
-import type { QuotasParts } from "./quotas.ts";
+import {
+  checkLimitValues,
+  limitSubjectKindNames,
+  limitsOfKind,
+  limitSubjectKinds,
+} from "./limit-names.ts";
+import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
+import { QuotaEnforcer } from "./quotas.ts";
+import type { QuotaEnforcerDependencies } from "./quotas.ts";
 import type { RateBucket } from "./rate.ts";
-import type { ConnectionSlot } from "./connection-slot.ts";
-import type { RequestAmounts, LimitSubject } from "./subject.ts";
+import type { CountedConnection } from "./connection-slot.ts";
+import type { RequestUsage, LimitSubject } from "./subject.ts";
 import { LimitSubjects } from "./subjects.ts";
 
-export interface LimitsParts extends QuotasParts {
+export interface LimitEnforcerDependencies extends QuotaEnforcerDependencies {
   readonly users: Pick<Users, "find">;
 }
 
@@ -40,9 +45,9 @@ export interface RequestScope extends RequestSender {
 }
 
 export interface LimitedRequest extends RequestScope {
-  readonly amounts: RequestAmounts;
+  readonly amounts: RequestUsage;
   /** The request's connection, which counts against connection limits from this request on. */
-  readonly slot?: ConnectionSlot | undefined;
+  readonly slot?: CountedConnection | undefined;
   /**
    * The transaction that the request belongs to. A rate limit can refuse only the first request
    * that a transaction charges to it; otherwise a transaction larger than one second's allowance
@@ -52,7 +57,7 @@ export interface LimitedRequest extends RequestScope {
 }
 
 /** The value and the current usage of one limit of one subject. */
-export interface LimitReport extends SubjectName {
+export interface LimitReport extends LimitSubjectName {
   readonly limit: LimitName;
   readonly max: number;
   readonly used: number;
@@ -61,7 +66,7 @@ export interface LimitReport extends SubjectName {
 
 /** Statistics for one limit, aggregated over all subjects of a kind. */
 export interface LimitStatistics {
-  readonly kind: SubjectKind;
+  readonly kind: LimitSubjectKind;
   readonly limit: LimitName;
   readonly subjects: number;
   /** The highest used / max ratio of any subject. */
@@ -75,19 +80,19 @@ export interface LimitStatistics {
 const BATCH_REQUESTS_MAX = 100_000;
 const newline = 10;
 
-export class Limits {
+export class LimitEnforcer {
   /** True if at least one limit is set. */
   isOn: boolean;
-  readonly #parts: LimitsParts;
+  readonly #parts: LimitEnforcerDependencies;
   readonly #subjects: LimitSubjects;
-  readonly #quotas: Quotas;
+  readonly #quotas: QuotaEnforcer;
   readonly #listeners = new Set<() => void>();
   /** The number of requests that each transaction has charged to each rate limit. */
   readonly #batches = new WeakMap<object, Map<RateBucket, number>>();
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
   readonly #refusals = new Map<string, number>();
 
-  constructor(parts: LimitsParts) {
+  constructor(parts: LimitEnforcerDependencies) {
     this.#parts = parts;
     this.#subjects = new LimitSubjects({
       ...parts,
@@ -96,7 +101,7 @@ export class Limits {
         this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
       },
     });
-    this.#quotas = new Quotas(parts, this.#subjects);
+    this.#quotas = new QuotaEnforcer(parts, this.#subjects);
     this.isOn = this.#subjects.size > 0;
   }
 
@@ -116,7 +121,7 @@ export class Limits {
 
   /** All subjects that have limits, in no particular order. */
   get subjects(): readonly LimitSubject[] {
-    return subjectKindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
+    return limitSubjectKindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
   }
 
   /** Returns the number of pending events on this shard that count towards the subject's quota. */
@@ -164,7 +169,7 @@ export class Limits {
    * Charges additional usage to an admitted request. Returns how many ms the sender must wait
    * before sending more.
    */
-  charge(place: RequestScope, amounts: RequestAmounts): number {
+  charge(place: RequestScope, amounts: RequestUsage): number {
     const now = this.#parts.clock.monotonic();
     const subjects = this.#subjectsOf(place);
     take(subjects, amounts, { now });
@@ -173,7 +178,7 @@ export class Limits {
   }
 
   /** Counts a connection that was opened before its limit was set, if the limit allows it. */
-  assignSlot(slot: ConnectionSlot, place: RequestScope): void {
+  assignSlot(slot: CountedConnection, place: RequestScope): void {
     const subjects = this.#subjectsOf(place);
     if (slot.firstFullSubject(subjects) === undefined) slot.move(subjects);
   }
@@ -201,30 +206,30 @@ export class Limits {
    * Replaces a subject's limits. Rejects with INVALID_ARGUMENT, or NOT_FOUND for an unknown
    * subject.
    */
-  async set(name: SubjectName, values: LimitValues): Promise<readonly LimitReport[]> {
+  async set(name: LimitSubjectName, values: LimitValues): Promise<readonly LimitReport[]> {
     checkLimitValues(name.kind, values);
     if (!this.#exists(name)) {
       const hint = name.kind === "keys" ? "; the name of a key is DATABASE/KEY" : "";
-      const what = `${subjectKinds[name.kind]} ${name.name.slice(0, 300)}`;
+      const what = `${limitSubjectKinds[name.kind]} ${name.name.slice(0, 300)}`;
       throw new CronosError("NOT_FOUND", `Cannot limit ${what}: it does not exist${hint}`);
     }
     return this.#reportsOf(await this.#subjects.put(name, values));
   }
 
   /** Removes a subject's limits. Resolves to true if it had any. */
-  remove(name: SubjectName): Promise<boolean> {
+  remove(name: LimitSubjectName): Promise<boolean> {
     return this.#subjects.delete(name);
   }
 
   /** Lists the limits, sorted by subject kind, name and limit. */
-  list(isShown: (name: SubjectName) => boolean = () => true): readonly LimitReport[] {
+  list(isShown: (name: LimitSubjectName) => boolean = () => true): readonly LimitReport[] {
     return this.#subjects.all.filter(isShown).flatMap((subject) => this.#reportsOf(subject));
   }
 
   /** Returns statistics for every valid combination of subject kind and limit. */
   statistics(): readonly LimitStatistics[] {
     const reports = this.list();
-    return subjectKindNames.flatMap((kind) => {
+    return limitSubjectKindNames.flatMap((kind) => {
       return limitsOfKind(kind).map((limit) => {
         const own = reports.filter((each) => each.kind === kind && each.limit === limit);
         const usedRatioMax = own.reduce((most, { used, max }) => Math.max(most, used / max), 0);
@@ -270,7 +275,7 @@ export class Limits {
     return uses;
   }
 
-  #exists({ kind, name }: SubjectName): boolean {
+  #exists({ kind, name }: LimitSubjectName): boolean {
     const { users, shard, series } = this.#parts;
     if (kind === "users") return users.find(toBinaryString(name)) !== undefined;
     if (kind === "namespaces") return namespaceExistsIn(shard.tip, name);
@@ -300,7 +305,7 @@ export class Limits {
 
 function take(
   subjects: readonly LimitSubject[],
-  amounts: RequestAmounts,
+  amounts: RequestUsage,
   { now, uses }: { readonly now: number; readonly uses?: Map<RateBucket, number> | undefined },
 ): void {
   for (const { rates } of subjects) {

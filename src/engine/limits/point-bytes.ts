@@ -19,13 +19,13 @@ const INTERVAL_MS = 1_000;
 const STEP_ROWS = 1_000;
 const STEP_BYTES = 4 * 1024 * 1024;
 
-export interface PointStorageMeterParts {
+export interface PointStorageMeterDependencies {
   readonly shard: Pick<Shard, "tip" | "written">;
   readonly clock: Pick<Clock, "monotonic">;
 }
 
 export class PointStorageMeter {
-  readonly #parts: PointStorageMeterParts;
+  readonly #parts: PointStorageMeterDependencies;
   /** The measured bytes, keyed by retention policy id. */
   #bytes: ReadonlyMap<number, number> = new Map();
   #steps: Iterator<void> | undefined;
@@ -33,7 +33,7 @@ export class PointStorageMeter {
   #written = -1;
   #endedAt = -Infinity;
 
-  constructor(parts: PointStorageMeterParts) {
+  constructor(parts: PointStorageMeterDependencies) {
     this.#parts = parts;
   }
 

@@ -26,13 +26,13 @@ import type { LimitName } from "./limit-names.ts";
 import { PointStorageMeter } from "./point-bytes.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
 import { storageChanges } from "./row-changes.ts";
-import { RowOwners } from "./row-owners.ts";
+import { QuotaOwnerCache } from "./row-owners.ts";
 import { RemotePointStorageMeter } from "./remote-point-bytes.ts";
 import type { LimitSubject } from "./subject.ts";
 import type { LimitSubjects } from "./subjects.ts";
-import { TopicCounts } from "./topic-counts.ts";
+import { TopicUsageMeter } from "./topic-counts.ts";
 
-export interface QuotasParts {
+export interface QuotaEnforcerDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly model: EventsModel;
@@ -45,7 +45,7 @@ export interface QuotasParts {
 /** The usage of a namespace that has quotas, including its descendants. */
 interface NamespaceUse {
   readonly subject: LimitSubject;
-  readonly topics: TopicCounts;
+  readonly topics: TopicUsageMeter;
   /** The size of the namespace's rows. It is measured only if there is a storage quota. */
   readonly rows: RowStorageMeter | undefined;
 }
@@ -66,12 +66,12 @@ const FAILURE_PAUSE_MS = 60_000;
 /** The maximum number of steps run synchronously at startup. Each takes about a millisecond. */
 const START_STEPS_MAX = 250;
 
-export class Quotas {
-  readonly #parts: QuotasParts;
+export class QuotaEnforcer {
+  readonly #parts: QuotaEnforcerDependencies;
   readonly #subjects: LimitSubjects;
   readonly #points: readonly [PointStorageMeter, RemotePointStorageMeter];
   #uses = new Map<LimitSubject, NamespaceUse>();
-  #owners: RowOwners<NamespaceUse> | undefined;
+  #owners: QuotaOwnerCache<NamespaceUse> | undefined;
   #measures: readonly Measure[] = [];
   /** The measurements that have not had a step yet in the current round. */
   #round: Measure[] = [];
@@ -79,7 +79,7 @@ export class Quotas {
   #timer: Timer | undefined;
   #isRunning = false;
 
-  constructor(parts: QuotasParts, subjects: LimitSubjects) {
+  constructor(parts: QuotaEnforcerDependencies, subjects: LimitSubjects) {
     this.#parts = parts;
     this.#subjects = subjects;
     this.#points = [
@@ -173,13 +173,13 @@ export class Quotas {
   #useOf(subject: LimitSubject): NamespaceUse {
     const { shard } = this.#parts;
     const known = this.#uses.get(subject);
-    const topics = known?.topics ?? new TopicCounts(this.#parts, subject.name);
+    const topics = known?.topics ?? new TopicUsageMeter(this.#parts, subject.name);
     if (subject.max.storageBytes === undefined) return { subject, topics, rows: undefined };
     return { subject, topics, rows: known?.rows ?? new RowStorageMeter(shard, subject.name) };
   }
 
-  #newOwners(): RowOwners<NamespaceUse> {
-    return new RowOwners(this.#parts, (path) => this.#usesAt(path));
+  #newOwners(): QuotaOwnerCache<NamespaceUse> {
+    return new QuotaOwnerCache(this.#parts, (path) => this.#usesAt(path));
   }
 
   #usesAt(path: string): NamespaceUse[] {

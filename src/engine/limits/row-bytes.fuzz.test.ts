@@ -7,7 +7,7 @@ import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
 import { storageChanges } from "./row-changes.ts";
-import { RowOwners } from "./row-owners.ts";
+import { QuotaOwnerCache } from "./row-owners.ts";
 
 const ROWS = 900;
 /** The last entry belongs to another namespace. */
@@ -48,7 +48,9 @@ test("RowStorageMeter is exact after each measurement, despite concurrent writes
     });
     const rows = new RowStorageMeter(shard, "global");
     const namespaces = { pathOf: (id: number) => (id === 0 ? "global" : "other") };
-    const owners = new RowOwners({ shard, namespaces }, (path) => (path === "other" ? [] : [rows]));
+    const owners = new QuotaOwnerCache({ shard, namespaces }, (path) =>
+      path === "other" ? [] : [rows],
+    );
     shard.guard = (operation) => {
       for (const [owner, change] of storageChanges(operation, shard.tip, owners)) owner.add(change);
     };

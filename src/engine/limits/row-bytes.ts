@@ -26,7 +26,7 @@ import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageChange } from "./row-changes.ts";
-import { idsOfBucket } from "./row-owners.ts";
+import { bucketAndIndexIds } from "./row-owners.ts";
 
 /** The maximum rows and bytes that one scan step reads. Either takes about a millisecond. */
 const STEP_ROWS = 1_000;
@@ -115,7 +115,7 @@ function partsOf(view: ReadView, path: string): Part[] {
       bucketDefinitionRange(first).start,
       bucketDefinitionRange(last).end,
     )) {
-      const [bucketId = 0, ...indexIds] = idsOfBucket(key, value);
+      const [bucketId = 0, ...indexIds] = bucketAndIndexIds(key, value);
       parts.push({ ...rowRangeOfPrefix(documentRowPrefix(bucketId)), bucketId });
       const heads = indexIds.flatMap((each) => [indexEntryPrefix(each), vectorRowPrefix(each)]);
       parts.push(...heads.map(rowRangeOfPrefix));

@@ -6,13 +6,15 @@ import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { storageChanges } from "./row-changes.ts";
-import { RowOwners } from "./row-owners.ts";
+import { QuotaOwnerCache } from "./row-owners.ts";
 
 const space = new ZMapKeyspace(0);
 
 async function setUp() {
   const { shard } = await openTestShard();
-  const owners = new RowOwners({ shard, namespaces: { pathOf: () => "global" } }, () => ["own"]);
+  const owners = new QuotaOwnerCache({ shard, namespaces: { pathOf: () => "global" } }, () => [
+    "own",
+  ]);
   const changeOf = (write: (tx: Transaction) => void, before: ReadView = shard.tip) => {
     let told: readonly unknown[] = [];
     shard.guard = (operation) => {

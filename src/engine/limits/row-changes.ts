@@ -8,8 +8,8 @@ import type { Key } from "../../base/key.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { idsOfBucket, kindOfRow } from "./row-owners.ts";
-import type { RowKind, RowOwners } from "./row-owners.ts";
+import { bucketAndIndexIds, kindOfRow } from "./row-owners.ts";
+import type { QuotaRowKind, QuotaOwnerCache } from "./row-owners.ts";
 
 /** The limits on the rows and bytes of deleted ranges that are read per operation. */
 const RANGE_ROWS_MAX = 1_000;
@@ -38,7 +38,7 @@ export class StorageChange {
 /**
  * Returns a row's size for quota purposes. Documents exclude their key, to match bucket statistics.
  */
-export function bytesOfRow(key: Key, value: Uint8Array, kind: RowKind): number {
+export function bytesOfRow(key: Key, value: Uint8Array, kind: QuotaRowKind): number {
   return kind === "document" ? value.length : key.length + value.length;
 }
 
@@ -46,7 +46,7 @@ export function bytesOfRow(key: Key, value: Uint8Array, kind: RowKind): number {
 export function storageChanges<Owner>(
   operation: Pick<Operation, "peek" | "get">,
   before: ReadView,
-  owners: RowOwners<Owner>,
+  owners: QuotaOwnerCache<Owner>,
 ): ReadonlyMap<Owner, StorageChange> {
   owners.forgetOld();
   const touched = new TouchedRows(before, owners);
@@ -65,14 +65,17 @@ export function storageChanges<Owner>(
 }
 
 class TouchedRows<Owner> implements WriteSink {
-  readonly rows = new Map<Key, { readonly kind: RowKind; readonly owners: readonly Owner[] }>();
+  readonly rows = new Map<
+    Key,
+    { readonly kind: QuotaRowKind; readonly owners: readonly Owner[] }
+  >();
   readonly changes = new Map<Owner, StorageChange>();
   readonly #before: ReadView;
-  readonly #owners: RowOwners<Owner>;
+  readonly #owners: QuotaOwnerCache<Owner>;
   #rangeRows = 0;
   #rangeBytes = 0;
 
-  constructor(before: ReadView, owners: RowOwners<Owner>) {
+  constructor(before: ReadView, owners: QuotaOwnerCache<Owner>) {
     this.#before = before;
     this.#owners = owners;
   }
@@ -123,7 +126,7 @@ class TouchedRows<Owner> implements WriteSink {
     }
   }
 
-  #touch(key: Key, kind: RowKind): void {
+  #touch(key: Key, kind: QuotaRowKind): void {
     const owners = this.#owners.ofRow(key, kind);
     if (owners.length > 0) this.rows.set(key, { kind, owners });
   }
@@ -131,7 +134,7 @@ class TouchedRows<Owner> implements WriteSink {
   /**
    * Marks the rows of a range as touched. Returns false if the range could not be read completely.
    */
-  #touchRange(start: Key, end: Key | undefined, kind: RowKind): boolean {
+  #touchRange(start: Key, end: Key | undefined, kind: QuotaRowKind): boolean {
     try {
       for (const [key, value] of this.#before.range(start, end)) {
         this.#touch(key, kind);
@@ -146,10 +149,10 @@ class TouchedRows<Owner> implements WriteSink {
   }
 
   #putBucket(key: Key, value: Uint8Array): void {
-    const ids = idsOfBucket(key, value);
+    const ids = bucketAndIndexIds(key, value);
     this.#owners.noteBucket(key, ids);
     const old = this.#before.get(key);
-    const known = old === undefined ? [] : idsOfBucket(key, old);
+    const known = old === undefined ? [] : bucketAndIndexIds(key, old);
     if (ids.every((id) => known.includes(id))) return;
     // Mark the size change as incomplete, because the bucket may have been moved here from another
     // namespace, together with its documents.

@@ -6,15 +6,15 @@ import { changeKey, documentRowPrefix, indexEntryPrefix } from "../../models/doc
 import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, encodeNamespace, ROOT_PARENT_ID } from "../../models/namespaces/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
-import { kindOfRow, RowOwners } from "./row-owners.ts";
+import { kindOfRow, QuotaOwnerCache } from "./row-owners.ts";
 
-test("RowOwners finds the namespace of each kind of row, also of one that is new", async () => {
+test("QuotaOwnerCache finds the namespace of each kind of row, also of one that is new", async () => {
   const { shard } = await openTestShard();
   const bucket = await shard.execute((tx) => {
     return new BucketCatalog().create(tx, { namespaceId: 5, name: "b", uuid: Buffer.alloc(16) });
   });
   const namespaces = { pathOf: (id: number) => (id === 5 ? "team" : undefined) };
-  const owners = new RowOwners({ shard, namespaces }, (path) => [path]);
+  const owners = new QuotaOwnerCache({ shard, namespaces }, (path) => [path]);
   const ownerOf = (key: string): string | undefined => {
     const kind = kindOfRow(key);
     return kind && owners.ofRow(key, kind).join();

@@ -29,12 +29,12 @@ import type { NamespacesService } from "../keys/namespaces-service.ts";
  * "data" rows hold keys and ordered maps, "entry" rows hold index entries, and "bucket" and
  * "namespace" rows are definitions.
  */
-export type RowKind = "data" | "document" | "entry" | "bucket" | "namespace";
+export type QuotaRowKind = "data" | "document" | "entry" | "bucket" | "namespace";
 
 const ID_BYTES = 4;
 const withoutId = (head: Key): Key => head.slice(0, -ID_BYTES);
 const zmapPrefix = withoutId(new ZMapKeyspace(0).start);
-const kinds: ReadonlyMap<Key, RowKind> = new Map([
+const kinds: ReadonlyMap<Key, QuotaRowKind> = new Map([
   [rowKinds.header, "data"],
   [rowKinds.field, "data"],
   [rowKinds.element, "data"],
@@ -48,18 +48,18 @@ const kinds: ReadonlyMap<Key, RowKind> = new Map([
 const SPARE_IDS = 1_000;
 
 /** Classifies a row by its key. Returns undefined for rows that quotas ignore. */
-export function kindOfRow(key: Key): RowKind | undefined {
+export function kindOfRow(key: Key): QuotaRowKind | undefined {
   return key.startsWith(zmapPrefix) ? "data" : kinds.get(key.slice(0, 2));
 }
 
 /** Returns the bucket's id followed by its indexes' ids, given the bucket's definition row. */
-export function idsOfBucket(key: Key, value: Uint8Array): readonly number[] {
+export function bucketAndIndexIds(key: Key, value: Uint8Array): readonly number[] {
   const { namespaceId, name } = readBucketKey(key);
   const { id, indexes } = decodeBucket(asBuffer(value), namespaceId, name);
   return [id, ...indexes.map((index) => index.id)];
 }
 
-export interface RowOwnersParts {
+export interface QuotaOwnerCacheDependencies {
   readonly shard: Pick<Shard, "tip">;
   readonly namespaces: Pick<NamespacesService, "pathOf">;
 }
@@ -68,15 +68,15 @@ export interface RowOwnersParts {
  * Caches the owners of rows: the namespaces whose quotas they count towards. Replace it when a
  * namespace is moved or removed, or when quotas change.
  */
-export class RowOwners<Owner> {
-  readonly #parts: RowOwnersParts;
+export class QuotaOwnerCache<Owner> {
+  readonly #parts: QuotaOwnerCacheDependencies;
   readonly #ownersAt: (path: string) => readonly Owner[];
   readonly #namespaces = new Map<number, { path?: string; owners: readonly Owner[] }>();
   /** Maps bucket and index ids to namespace ids. It is loaded on the first document write. */
   #buckets: Map<number, number> | undefined;
   #idsMax = 0;
 
-  constructor(parts: RowOwnersParts, ownersAt: (path: string) => readonly Owner[]) {
+  constructor(parts: QuotaOwnerCacheDependencies, ownersAt: (path: string) => readonly Owner[]) {
     this.#parts = parts;
     this.#ownersAt = ownersAt;
   }
@@ -86,7 +86,7 @@ export class RowOwners<Owner> {
   }
 
   /** Returns the namespaces whose quotas the row counts towards. `kind` must not be "namespace". */
-  ofRow(key: Key, kind: RowKind): readonly Owner[] {
+  ofRow(key: Key, kind: QuotaRowKind): readonly Owner[] {
     const id = readKeyU32(key, key.startsWith(zmapPrefix) ? zmapPrefix.length : 2);
     const isInBucket = kind === "document" || kind === "entry";
     const namespaceId = isInBucket ? this.#knownBuckets().get(id) : id;
@@ -131,7 +131,7 @@ export class RowOwners<Owner> {
     const buckets = new Map<number, number>();
     const { start, end } = bucketDefinitionRange();
     for (const [key, value] of this.#parts.shard.tip.range(start, end)) {
-      for (const id of idsOfBucket(key, value)) buckets.set(id, readKeyU32(key, 2));
+      for (const id of bucketAndIndexIds(key, value)) buckets.set(id, readKeyU32(key, 2));
     }
     this.#idsMax = 2 * buckets.size + SPARE_IDS;
     return (this.#buckets = buckets);

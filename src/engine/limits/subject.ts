@@ -1,7 +1,7 @@
 /** A user, API key, namespace or database that has limits, and its usage counters on this node. */
 import { CronosError } from "../../base/errors.ts";
-import { limitDefinitions, subjectKinds } from "./limit-names.ts";
-import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
+import { limitDefinitions, limitSubjectKinds } from "./limit-names.ts";
+import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
 import { RateBucket } from "./rate.ts";
 
 /** Maps each quantity of a request to the rate limit that it counts against. */
@@ -18,9 +18,9 @@ const rateLimits = {
 type AmountName = keyof typeof rateLimits;
 
 /** The quantities that a request charges against rate limits. */
-export type RequestAmounts = { readonly [Name in AmountName]?: number };
+export type RequestUsage = { readonly [Name in AmountName]?: number };
 
-export interface SubjectRate {
+export interface SubjectRateLimit {
   readonly amount: AmountName;
   readonly limit: LimitName;
   readonly rate: RateBucket;
@@ -32,19 +32,22 @@ export interface SubjectRate {
 const RETRY_MS = 1_000;
 const STORAGE_RETRY_MS = 10_000;
 
-export class LimitSubject implements SubjectName {
-  readonly kind: SubjectKind;
+export class LimitSubject implements LimitSubjectName {
+  readonly kind: LimitSubjectKind;
   readonly name: string;
   max: LimitValues = {};
-  rates: readonly SubjectRate[] = [];
-  /** The open connections, each with the number of ConnectionSlot objects that refer to it. */
+  rates: readonly SubjectRateLimit[] = [];
+  /** The open connections, each with the number of CountedConnection objects that refer to it. */
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
   /** The subject's usage in other shards' processes. */
   elsewhere = { connections: 0, storageBytes: 0, pendingEvents: 0 };
   readonly #onRefused: (limit: LimitName, count: number) => void;
 
-  constructor({ kind, name }: SubjectName, onRefused: (limit: LimitName, count: number) => void) {
+  constructor(
+    { kind, name }: LimitSubjectName,
+    onRefused: (limit: LimitName, count: number) => void,
+  ) {
     this.kind = kind;
     this.name = name;
     this.#onRefused = onRefused;
@@ -84,7 +87,7 @@ export class LimitSubject implements SubjectName {
     const state = `at most ${max} ${limitDefinitions[limit].unit}; retry after ${retryAfterMs} ms`;
     return new CronosError(
       "LIMIT_EXCEEDED",
-      `Limit of ${subjectKinds[kind]} ${name} exceeded: ${state}`,
+      `Limit of ${limitSubjectKinds[kind]} ${name} exceeded: ${state}`,
       { details: { kind, name, limit, max, retryAfterMs } },
     );
   }

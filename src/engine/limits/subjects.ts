@@ -15,32 +15,32 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import { subjectKindNames } from "./limit-names.ts";
-import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
+import { limitSubjectKindNames } from "./limit-names.ts";
+import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
 import { LimitSubject } from "./subject.ts";
 
 const prefix: Key = "L";
 export { prefix as limitsPrefix };
-export const SUBJECTS_MAX = 10_000;
+export const LIMIT_SUBJECTS_MAX = 10_000;
 const NAME_BYTES_MAX = 1_800;
 
-export interface LimitSubjectsParts {
+export interface LimitSubjectsDependencies {
   readonly shard: Shard;
   readonly clock: Pick<Clock, "monotonic">;
   readonly onChange: () => void;
-  readonly onRefused: (kind: SubjectKind, limit: LimitName, count: number) => void;
+  readonly onRefused: (kind: LimitSubjectKind, limit: LimitName, count: number) => void;
 }
 
 export class LimitSubjects {
-  readonly #parts: LimitSubjectsParts;
+  readonly #parts: LimitSubjectsDependencies;
   /** All subjects, keyed by row key. */
   readonly #all = new Map<Key, LimitSubject>();
   /** The subjects by kind and name. User names are binary strings here, as in engine/auth. */
   readonly #byKind = new Map(
-    subjectKindNames.map((kind) => [kind, new Map<string, LimitSubject>()]),
+    limitSubjectKindNames.map((kind) => [kind, new Map<string, LimitSubject>()]),
   );
 
-  constructor(parts: LimitSubjectsParts) {
+  constructor(parts: LimitSubjectsDependencies) {
     this.#parts = parts;
     this.#load(parts.shard.tip);
     parts.shard.attach({ rebuild: (view) => this.reload(view) });
@@ -56,12 +56,12 @@ export class LimitSubjects {
 
   /** All subjects, sorted by kind and then by name. */
   get all(): readonly LimitSubject[] {
-    return subjectKindNames.flatMap((kind) => {
+    return limitSubjectKindNames.flatMap((kind) => {
       return [...this.of(kind).values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
     });
   }
 
-  of(kind: SubjectKind): ReadonlyMap<string, LimitSubject> {
+  of(kind: LimitSubjectKind): ReadonlyMap<string, LimitSubject> {
     return this.#byKind.get(kind) ?? new Map();
   }
 
@@ -78,12 +78,15 @@ export class LimitSubjects {
   }
 
   /** Replaces all limits of a subject. Resolves once that is durable. */
-  async put(name: SubjectName, max: LimitValues): Promise<LimitSubject> {
+  async put(name: LimitSubjectName, max: LimitValues): Promise<LimitSubject> {
     const key = rowKey(name);
     const value = Buffer.from(JSON.stringify(max));
     await this.#parts.shard.execute((tx) => {
-      if (tx.get(key) === undefined && this.size >= SUBJECTS_MAX) {
-        throw new CronosError("TOO_LARGE", `At most ${SUBJECTS_MAX} subjects can have limits`);
+      if (tx.get(key) === undefined && this.size >= LIMIT_SUBJECTS_MAX) {
+        throw new CronosError(
+          "TOO_LARGE",
+          `At most ${LIMIT_SUBJECTS_MAX} subjects can have limits`,
+        );
       }
       // Use reserved disk space, so that a client can be limited even after it has filled the disk.
       tx.useReserve(key.length + value.length);
@@ -95,7 +98,7 @@ export class LimitSubjects {
   }
 
   /** Removes a subject's limits. Once that is durable, resolves to true if it had any. */
-  async delete(name: SubjectName): Promise<boolean> {
+  async delete(name: LimitSubjectName): Promise<boolean> {
     const key = rowKey(name);
     const wasThere = await this.#parts.shard.execute((tx) => {
       if (tx.get(key) === undefined) return false;
@@ -125,7 +128,7 @@ export class LimitSubjects {
     return hasChanged || gone.size > 0;
   }
 
-  #set(name: SubjectName, max: LimitValues): LimitSubject {
+  #set(name: LimitSubjectName, max: LimitValues): LimitSubject {
     const { clock, onRefused } = this.#parts;
     const key = rowKey(name);
     const refused = (limit: LimitName, count: number): void => onRefused(name.kind, limit, count);
@@ -144,19 +147,19 @@ export class LimitSubjects {
   }
 }
 
-function lookupName({ kind, name }: SubjectName): string {
+function lookupName({ kind, name }: LimitSubjectName): string {
   return kind === "users" ? toBinaryString(name) : name;
 }
 
-function rowKey({ kind, name }: SubjectName): Key {
+function rowKey({ kind, name }: LimitSubjectName): Key {
   const bytes = toBinaryString(name);
   if (bytes.length <= NAME_BYTES_MAX) return `${prefix}${kind}:${bytes}`;
   const text = `Name must have at most ${NAME_BYTES_MAX} bytes to have limits: it has`;
   throw new CronosError("INVALID_ARGUMENT", `${text} ${bytes.length}`);
 }
 
-function nameIn(key: Key): SubjectName | undefined {
+function nameIn(key: Key): LimitSubjectName | undefined {
   const colon = key.indexOf(":");
-  const kind = subjectKindNames.find((each) => each === key.slice(prefix.length, colon));
+  const kind = limitSubjectKindNames.find((each) => each === key.slice(prefix.length, colon));
   return kind && { kind, name: Buffer.from(key.slice(colon + 1), "latin1").toString() };
 }

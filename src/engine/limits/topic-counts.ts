@@ -21,21 +21,21 @@ const PARTITIONS_PER_MS = 100;
 /** Looking up a namespace costs as much as counting this many partitions. */
 const NAMESPACE_PARTITIONS = 20;
 
-export interface TopicCountsParts {
+export interface TopicUsageMeterDependencies {
   readonly shard: Pick<Shard, "tip">;
   readonly clock: Pick<Clock, "monotonic">;
   readonly model: Pick<EventsModel, "catalog">;
 }
 
-export class TopicCounts {
+export class TopicUsageMeter {
   pending = 0;
   bytes = 0;
-  readonly #parts: TopicCountsParts;
+  readonly #parts: TopicUsageMeterDependencies;
   readonly #path: string;
   #countedAt = -Infinity;
   #cooldownMs = 0;
 
-  constructor(parts: TopicCountsParts, path: string) {
+  constructor(parts: TopicUsageMeterDependencies, path: string) {
     this.#parts = parts;
     this.#path = path;
   }

@@ -5,7 +5,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { IncrementalTally } from "../../models/events/monitor/tallies.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { AllKeysApi } from "../keys/all-keys-api.ts";
+import type { CrossShardKeysApi } from "../keys/all-keys-api.ts";
 
 const REQUEST_MS = 200;
 const TICK_MS = 3;
@@ -15,21 +15,21 @@ const TICK_MS = 3;
  */
 const TICK_SLICES_MAX = 64;
 
-export interface MonitorParts {
+export interface MonitorDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly model: EventsModel;
   /** Returns cross-shard key access, or undefined if all keys are on this shard. */
-  readonly allKeys?: () => AllKeysApi | undefined;
+  readonly allKeys?: () => CrossShardKeysApi | undefined;
 }
 
 export class TimeBudget {
-  readonly #parts: MonitorParts;
+  readonly #parts: MonitorDependencies;
   readonly #endsAt: number;
   #yieldAt: number;
   #slices = 0;
 
-  constructor(parts: MonitorParts, ms = REQUEST_MS) {
+  constructor(parts: MonitorDependencies, ms = REQUEST_MS) {
     const now = parts.clock.monotonic();
     this.#parts = parts;
     this.#endsAt = now + ms;
@@ -71,10 +71,10 @@ export class TimeBudget {
  * request runs out of time.
  */
 export class TallyReader {
-  readonly #parts: MonitorParts;
+  readonly #parts: MonitorDependencies;
   readonly #waiting = new Set<IncrementalTally>();
 
-  constructor(parts: MonitorParts) {
+  constructor(parts: MonitorDependencies) {
     this.#parts = parts;
   }
 

@@ -14,8 +14,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { isTaskFinished } from "./bulk-task.ts";
 import type { BulkTaskRequest, BulkTaskRow, BulkTaskState } from "./bulk-task.ts";
-import { nextTaskStep, crossShardKeysStep } from "./bulk-task-step.ts";
-import type { BulkTaskStepParts } from "./bulk-task-step.ts";
+import { planNextTaskStep, runCrossShardDeleteStep } from "./bulk-task-step.ts";
+import type { BulkTaskStepDependencies } from "./bulk-task-step.ts";
 import type { RemoteMonitorCalls } from "./topic-reads.ts";
 
 /** The limits on the number of tasks, which apply separately to real tasks and to dry runs. */
@@ -24,14 +24,14 @@ const ENDED_TASKS_MAX = 100;
 /** The retry delay while the database is not accepting writes. */
 const RETRY_MS = 1000;
 
-export interface BulkTaskRunnerParts extends BulkTaskStepParts {
+export interface BulkTaskRunnerDependencies extends BulkTaskStepDependencies {
   readonly metrics: EngineMetrics;
   /** Runs a step on the shard that has the task's topic. See RemoteMonitorCalls. */
   readonly awayStep?: RemoteMonitorCalls["step"];
 }
 
 export class BulkTaskRunner {
-  readonly #parts: BulkTaskRunnerParts;
+  readonly #parts: BulkTaskRunnerDependencies;
   /** All tasks by id, oldest first. */
   #rows = new Map<number, BulkTaskRow>();
   /** A promise per active task, which resolves when the task ends, pauses or starts waiting. */
@@ -40,7 +40,7 @@ export class BulkTaskRunner {
   #lastId = 0;
   #isStarted = false;
 
-  constructor(parts: BulkTaskRunnerParts) {
+  constructor(parts: BulkTaskRunnerDependencies) {
     this.#parts = parts;
     this.rebuild(parts.shard.tip);
   }
@@ -191,8 +191,10 @@ export class BulkTaskRunner {
   async #step(task: BulkTaskRow): Promise<number> {
     const parts = this.#parts;
     const all = task.topicId === undefined ? parts.allKeys?.() : undefined;
-    const away = all === undefined ? parts.awayStep?.(task) : crossShardKeysStep(parts, task, all);
-    const step = away === undefined ? nextTaskStep(parts, task) : { change() {}, ...(await away) };
+    const away =
+      all === undefined ? parts.awayStep?.(task) : runCrossShardDeleteStep(parts, task, all);
+    const step =
+      away === undefined ? planNextTaskStep(parts, task) : { change() {}, ...(await away) };
     const { count, change } = step;
     const now = this.#rows.get(task.id);
     if (now === undefined) return count;

@@ -18,12 +18,17 @@ import type { ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import type { MonitorParts } from "./budget.ts";
-import { deadLetterScan, eventScan, matchingGroups, requireDeadLettersIndexed } from "./filter.ts";
+import type { MonitorDependencies } from "./budget.ts";
+import {
+  buildDeadLetterScan,
+  buildEventScan,
+  matchingGroups,
+  requireDeadLettersIndexed,
+} from "./filter.ts";
 import { withStoredProgress } from "./bulk-task-progress.ts";
 import { isDeadLetterTask, unfinishedStates } from "./bulk-task.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
-import type { AllKeysApi } from "../keys/all-keys-api.ts";
+import type { CrossShardKeysApi } from "../keys/all-keys-api.ts";
 
 /**
  * The maximum number of events that one step changes, and roughly the bytes that it may rewrite.
@@ -35,7 +40,7 @@ const STEPS_PER_SECOND = 10;
 const SAMPLE_IDS = 10;
 const SAMPLE_KEY_BYTES = 500;
 
-export interface BulkTaskStepParts extends MonitorParts {
+export interface BulkTaskStepDependencies extends MonitorDependencies {
   /** Returns a namespace's key context, or undefined if the namespace was removed. */
   readonly keysOf: (namespaceId: number) => KeyContext | undefined;
   readonly namespaceName: (namespaceId: number) => string | undefined;
@@ -50,17 +55,20 @@ export interface BulkTaskStep {
 }
 
 /** Plans the task's next step. Throws NOT_FOUND if its namespace, topic or group was deleted. */
-export function nextTaskStep(parts: BulkTaskStepParts, known: BulkTaskRow): BulkTaskStep {
+export function planNextTaskStep(
+  parts: BulkTaskStepDependencies,
+  known: BulkTaskRow,
+): BulkTaskStep {
   const task = withStoredProgress(parts.shard.tip, known);
   const batch = new StepBatch(task);
   return stepTo(parts, { task, batch }, stepOf(parts, { task, batch }));
 }
 
 /** Runs one step of a key deletion across shards. The keys are already deleted when it resolves. */
-export async function crossShardKeysStep(
-  parts: BulkTaskStepParts,
+export async function runCrossShardDeleteStep(
+  parts: BulkTaskStepDependencies,
   task: BulkTaskRow,
-  all: AllKeysApi,
+  all: CrossShardKeysApi,
 ): Promise<BulkTaskStep> {
   const namespace = parts.namespaceName(task.namespaceId);
   if (namespace === undefined) throw namespaceRemoved();
@@ -75,7 +83,7 @@ export async function crossShardKeysStep(
 }
 
 function stepTo(
-  parts: BulkTaskStepParts,
+  parts: BulkTaskStepDependencies,
   { task, batch }: Stepping,
   stepped: Stepped,
 ): BulkTaskStep {
@@ -140,7 +148,7 @@ interface Stepped extends Pick<BulkTaskStep, "change"> {
   readonly cursor: Pick<BulkTaskRow, "events" | "letters" | "keys">;
 }
 
-function stepOf(parts: BulkTaskStepParts, stepping: Stepping): Stepped {
+function stepOf(parts: BulkTaskStepDependencies, stepping: Stepping): Stepped {
   const { task } = stepping;
   if (task.topicId === undefined) return keysStep(parts, stepping);
   const topic = parts.model.catalog.byId(task.topicId);
@@ -151,7 +159,7 @@ function stepOf(parts: BulkTaskStepParts, stepping: Stepping): Stepped {
   return (isDeadLetterTask(task) ? lettersStep : eventsStep)(parts, topic, stepping);
 }
 
-function keysStep({ shard, keysOf }: BulkTaskStepParts, { task, batch }: Stepping): Stepped {
+function keysStep({ shard, keysOf }: BulkTaskStepDependencies, { task, batch }: Stepping): Stepped {
   const keys = keysOf(task.namespaceId);
   if (keys === undefined) throw namespaceRemoved();
   const found: Key[] = [];
@@ -179,14 +187,14 @@ function cutoffOf({ createdAt, asOf = Infinity }: BulkTaskRow): number {
 }
 
 function eventsStep(
-  { shard, model }: MonitorParts,
+  { shard, model }: MonitorDependencies,
   topic: Topic,
   { task, batch }: Stepping,
 ): Stepped {
   const { action, filter, at = 0, events: cursor = [0] } = task;
   const newest = cutoffOf(task);
   const states = filter.states ?? unfinishedStates;
-  const scan = eventScan(model, topic, { ...filter, states, order: "life" });
+  const scan = buildEventScan(model, topic, { ...filter, states, order: "life" });
   if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
   const places: EventLocation[] = [];
   const take = ({ event }: EventScanMatch): boolean => {
@@ -217,7 +225,7 @@ function eventsStep(
   return { scanned, isOver: next === undefined, cursor: { events: next }, change };
 }
 
-function lettersStep(parts: MonitorParts, topic: Topic, { task, batch }: Stepping): Stepped {
+function lettersStep(parts: MonitorDependencies, topic: Topic, { task, batch }: Stepping): Stepped {
   const { shard, model, clock } = parts;
   const { action, filter, letters: cursor } = task;
   const groups = matchingGroups(model, [topic], filter);
@@ -228,10 +236,14 @@ function lettersStep(parts: MonitorParts, topic: Topic, { task, batch }: Steppin
     const { event } = letter.failed;
     return batch.add(event, event) && letters.push(letter) > 0;
   };
-  const slice = scanDeadLetterSlice(shard.tip, deadLetterScan(groups, { ...filter, to }, false), {
-    cursor,
-    take,
-  });
+  const slice = scanDeadLetterSlice(
+    shard.tip,
+    buildDeadLetterScan(groups, { ...filter, to }, false),
+    {
+      cursor,
+      take,
+    },
+  );
   const change = (tx: Transaction): void => {
     const how =
       action === "retry"

@@ -46,7 +46,7 @@ export function checkTimeRange(times: Pick<EventFilter, "from" | "to">, now: num
 }
 
 /** Builds the scan for one topic. Returns undefined if the topic lacks the filter's group. */
-export function eventScan(
+export function buildEventScan(
   model: EventsModel,
   topic: Topic,
   filter: EventFilter & { readonly order: ScanOrder },
@@ -59,7 +59,7 @@ export function eventScan(
   return { topic, groups, group, states: new Set(states), from, to, matches, order };
 }
 
-export function deadLetterScan(
+export function buildDeadLetterScan(
   groups: readonly Group[],
   filter: EventFilter,
   reverse: boolean,

@@ -1,7 +1,7 @@
 /** Lists the audit log entries that a viewer is allowed to see. */
-import { adminRequest } from "../auth/admin-request.ts";
+import { adminAccessRequest } from "../auth/admin-request.ts";
 import type { AuditRecord, AuditLog } from "../auth/audit-log.ts";
-import { pageLimit } from "../common/page.ts";
+import { resolvePageLimit } from "../common/page.ts";
 import { decodePageToken, encodePageToken } from "./page-token.ts";
 import type { MonitorViewer } from "./viewer.ts";
 
@@ -30,7 +30,7 @@ export async function listAuditLog(
   { topic, group, id, ...page }: AuditLogQuery,
 ): Promise<AuditLogPage> {
   viewer.require("listGroups", topic);
-  const isAdministrator = viewer.allows(adminRequest("acl|log"));
+  const isAdministrator = viewer.allows(adminAccessRequest("acl|log"));
   const { namespace, userName } = viewer;
   const seen = new Map<string, boolean>();
   const sees = (name: string): boolean => {
@@ -45,7 +45,7 @@ export async function listAuditLog(
     if (change.topic !== undefined) return sees(change.topic);
     return isAdministrator || change.user === userName;
   };
-  const limit = pageLimit(page.limit);
+  const limit = resolvePageLimit(page.limit);
   const before = page.after === undefined ? undefined : decodePageToken(page.after, isNumber);
   const found = await log.list(isWanted, { limit: limit + 1, before });
   const last = found.length > limit ? found[limit - 1] : undefined;

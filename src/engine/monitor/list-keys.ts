@@ -15,18 +15,18 @@ import {
   scanKeySlice,
 } from "../../models/keys/key-levels.ts";
 import type {
-  KeyScan,
-  KeySlice,
+  KeyPrefixScan,
+  KeyScanProgress,
   ListedKey,
   KeyScanDecision,
 } from "../../models/keys/key-levels.ts";
-import { Keyspace, LONG_NAME_BYTES } from "../../models/keys/rows.ts";
+import { Keyspace, SHORTENED_NAME_BYTES } from "../../models/keys/rows.ts";
 import { ruleSetsOf } from "../auth/access.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import { listKeysRequest } from "../operations/key-requests.ts";
-import { pageLimit } from "../common/page.ts";
+import { listKeysAccessRequest } from "../operations/key-requests.ts";
+import { resolvePageLimit } from "../common/page.ts";
 import { TimeBudget } from "./budget.ts";
-import type { MonitorParts } from "./budget.ts";
+import type { MonitorDependencies } from "./budget.ts";
 import { decodePageToken, encodePageToken } from "./page-token.ts";
 import type { MonitorViewer } from "./viewer.ts";
 
@@ -49,15 +49,19 @@ export interface KeysPage {
 }
 
 export async function listKeys(
-  parts: MonitorParts,
+  parts: MonitorDependencies,
   viewer: MonitorViewer,
   query: KeysQuery,
 ): Promise<KeysPage> {
-  const request = listKeysRequest(viewer.namespace);
+  const request = listKeysAccessRequest(viewer.namespace);
   viewer.requireAccess(request);
   for (const name of ["prefix", "separator"] as const) checkWellFormed(`Key ${name}`, query[name]);
   const prefix = toBinaryString(query.prefix ?? "");
-  const scan: KeyScan = { space: new Keyspace(viewer.namespaceId), now: parts.clock.now(), prefix };
+  const scan: KeyPrefixScan = {
+    space: new Keyspace(viewer.namespaceId),
+    now: parts.clock.now(),
+    prefix,
+  };
   const isWanted = (key: Key): boolean => viewer.access?.mayShow(key, request) !== false;
   const page = new Page({ ...query, prefix }, isWanted);
   const starts = readableStarts(viewer);
@@ -71,7 +75,7 @@ export async function listKeys(
   for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };
     const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
-    const { next }: KeySlice = await slice;
+    const { next }: KeyScanProgress = await slice;
     from = next === undefined ? undefined : readableFrom(next, starts);
     if (from !== undefined && (page.isFull || !(await budget.mayContinue()))) {
       return { levels: page.levels, items: page.items, next: encodePageToken(from) };
@@ -81,7 +85,7 @@ export async function listKeys(
   if (levels.length + items.length > 0 || query.after !== undefined) return { levels, items };
   const neighbour = async (reverse: boolean): Promise<Key | undefined> => {
     const isShown = (key: Key): boolean =>
-      key.length < LONG_NAME_BYTES && isText(key) && isWanted(key);
+      key.length < SHORTENED_NAME_BYTES && isText(key) && isWanted(key);
     const way = { reverse, isWanted: isShown };
     return all === undefined
       ? findNearestKey(parts.shard.tip, scan, way)
@@ -104,7 +108,7 @@ class Page {
   constructor(query: KeysQuery & { readonly prefix: Key }, isWanted: (key: Key) => boolean) {
     this.#prefix = query.prefix;
     this.#separator = toBinaryString(query.separator ?? "");
-    this.#limit = pageLimit(query.limit);
+    this.#limit = resolvePageLimit(query.limit);
     this.#isWanted = isWanted;
   }
 
@@ -144,6 +148,8 @@ function isText(key: Key): boolean {
 
 function isPosition(value: unknown): value is Key {
   return (
-    typeof value === "string" && value.length <= LONG_NAME_BYTES && !/[\u0100-\uffff]/.test(value)
+    typeof value === "string" &&
+    value.length <= SHORTENED_NAME_BYTES &&
+    !/[\u0100-\uffff]/.test(value)
   );
 }

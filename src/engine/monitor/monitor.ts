@@ -9,13 +9,13 @@ import type { EventWatcher } from "../../models/events/history/topic-watchers.ts
 import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { deleteKeysRequest, listKeysRequest } from "../operations/key-requests.ts";
+import { deleteKeysAccessRequest, listKeysAccessRequest } from "../operations/key-requests.ts";
 import { redactPayload, hiddenText, maySeePayloads } from "../operations/payload-permissions.ts";
 import type { WithPayload } from "../operations/payload-permissions.ts";
 import type { Users } from "../auth/users.ts";
 import { createRescheduleChange } from "../events/event-queries.ts";
 import type { DeadLetter, Schedule } from "../events/events-api.ts";
-import type { MonitorParts } from "./budget.ts";
+import type { MonitorDependencies } from "./budget.ts";
 import { checkTimeRange } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import { checkBulkTaskRequest, operationOfTaskAction } from "./bulk-task.ts";
@@ -25,7 +25,7 @@ import { listAuditLog } from "./list-audit-log.ts";
 import type { AuditLogPage, AuditLogQuery } from "./list-audit-log.ts";
 import { listKeys } from "./list-keys.ts";
 import type { KeysPage, KeysQuery } from "./list-keys.ts";
-import type { RateHistory, RateHistoryParts } from "./rate-history.ts";
+import type { RateHistory, RateHistoryDependencies } from "./rate-history.ts";
 import { readRates } from "./read-rates.ts";
 import type { EventRates, RatesQuery } from "./read-rates.ts";
 import type {
@@ -50,7 +50,8 @@ const TASK_WAIT_MS = 200;
 const INTERVAL_MS_USUAL = 10_000;
 
 /** The state shared by the monitors of all viewers. */
-export interface SharedMonitorState extends MonitorParts, Pick<RateHistoryParts, "series"> {
+export interface SharedMonitorState
+  extends MonitorDependencies, Pick<RateHistoryDependencies, "series"> {
   readonly reads: () => TopicReads;
   readonly tasks: BulkTaskRunner;
   readonly rates: RateHistory;
@@ -221,22 +222,22 @@ export class Monitor {
   #requireAction({ action, filter: { topic, prefix = "" } }: BulkTaskRequest): void {
     const viewer = this.#viewer;
     if (action !== "delete-keys") return viewer.require(operationOfTaskAction[action], topic);
-    viewer.requireAccess(deleteKeysRequest(prefix, viewer.namespace));
-    viewer.requireAccess(listKeysRequest(viewer.namespace));
+    viewer.requireAccess(deleteKeysAccessRequest(prefix, viewer.namespace));
+    viewer.requireAccess(listKeysAccessRequest(viewer.namespace));
   }
 
   /** Throws unless the viewer may read either events or keys. */
   #requireTasks(): void {
     const viewer = this.#viewer;
-    if (!viewer.allows(listKeysRequest(viewer.namespace))) viewer.require("replay");
+    if (!viewer.allows(listKeysAccessRequest(viewer.namespace))) viewer.require("replay");
   }
 
   #shows({ namespaceId, filter: { topic, prefix = "" } }: BulkTaskRow): boolean {
     const viewer = this.#viewer;
     if (namespaceId !== viewer.namespaceId) return false;
     if (topic !== undefined) return viewer.may("replay", topic);
-    const { ranges = [] } = deleteKeysRequest(prefix, viewer.namespace);
-    return viewer.allows({ ...listKeysRequest(viewer.namespace), ranges });
+    const { ranges = [] } = deleteKeysAccessRequest(prefix, viewer.namespace);
+    return viewer.allows({ ...listKeysAccessRequest(viewer.namespace), ranges });
   }
 
   /**

@@ -4,16 +4,17 @@
  */
 import type { Account, Users } from "../auth/users.ts";
 import { BulkTaskRunner } from "./bulk-task-runner.ts";
-import type { BulkTaskRunnerParts } from "./bulk-task-runner.ts";
+import type { BulkTaskRunnerDependencies } from "./bulk-task-runner.ts";
 import { Monitor } from "./monitor.ts";
 import type { SharedMonitorState } from "./monitor.ts";
 import { RateHistory } from "./rate-history.ts";
-import type { RateHistoryParts } from "./rate-history.ts";
+import type { RateHistoryDependencies } from "./rate-history.ts";
 import { LocalTopicReads } from "./topic-reads.ts";
 import type { RemoteMonitorCalls, TopicReads } from "./topic-reads.ts";
 import { MonitorViewer } from "./viewer.ts";
 
-export interface MonitorServiceParts extends BulkTaskRunnerParts, RateHistoryParts {
+export interface MonitorServiceDependencies
+  extends BulkTaskRunnerDependencies, RateHistoryDependencies {
   readonly users: Users;
   /** Returns a namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
@@ -22,11 +23,11 @@ export interface MonitorServiceParts extends BulkTaskRunnerParts, RateHistoryPar
 export class MonitorService {
   /** Reads the topics of the local shard. */
   readonly local: LocalTopicReads;
-  readonly #parts: MonitorServiceParts;
+  readonly #parts: MonitorServiceDependencies;
   readonly #shared: SharedMonitorState;
   #sharded: (TopicReads & RemoteMonitorCalls) | undefined;
 
-  constructor(parts: MonitorServiceParts) {
+  constructor(parts: MonitorServiceDependencies) {
     const tasks = new BulkTaskRunner({ ...parts, awayStep: (task) => this.#sharded?.step(task) });
     const rates = new RateHistory({ ...parts, awayPoints: (time) => this.#sharded?.points(time) });
     this.local = new LocalTopicReads(parts, rates);

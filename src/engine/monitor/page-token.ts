@@ -29,7 +29,7 @@ export function areBoundedIntegers(value: unknown, maxima: readonly number[]): b
   });
 }
 
-export const positionMaxima = {
+export const pageTokenFieldLimits = {
   time: keyU48Max - 1,
   group: 2 ** 32 - 1,
   partition: 0xffff,

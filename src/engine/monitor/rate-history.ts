@@ -7,8 +7,8 @@
  *                                           waiting, retrying, out, dead; age (seconds)
  *
  * A point's time is the start of its interval. Points whose fields are all 0 are skipped, so a
- * server without events writes nothing. Beyond POINTS_MAX, the remaining topics of each namespace
- * are summed into points without topic and group tags.
+ * server without events writes nothing. Beyond POINTS_PER_INTERVAL_MAX, the remaining topics of
+ * each namespace are summed into points without topic and group tags.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -19,15 +19,15 @@ import type { Point } from "../series/results/point-lines.ts";
 import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { TimeBudget } from "./budget.ts";
-import type { MonitorParts } from "./budget.ts";
+import type { MonitorDependencies } from "./budget.ts";
 import { groupStatus } from "./topic-status.ts";
 import { sharedGroups } from "./viewer.ts";
 
 const KEPT = "7d";
 /** The maximum number of individual points per interval. The oldest topics get them first. */
-export const POINTS_MAX = 2000;
+export const POINTS_PER_INTERVAL_MAX = 2000;
 
-export interface RateHistoryParts extends MonitorParts {
+export interface RateHistoryDependencies extends MonitorDependencies {
   readonly series: (database: string) => SeriesApi;
   /** Returns a namespace's name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
@@ -48,14 +48,14 @@ export interface StatisticsPoint {
 export class RateHistory {
   /** The recording interval, or 0 if recording is off. */
   intervalMs = 0;
-  readonly #parts: RateHistoryParts;
+  readonly #parts: RateHistoryDependencies;
   /** The cumulative totals at the start of the current interval. */
   readonly #totals = new WeakMap<Topic | Group, Totals>();
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #lastTime = 0;
 
-  constructor(parts: RateHistoryParts) {
+  constructor(parts: RateHistoryDependencies) {
     this.#parts = parts;
   }
 
@@ -103,7 +103,7 @@ export class RateHistory {
     const rests = new Map<string, StatisticsPoint>();
     for (const topic of Array.from(this.#parts.model.catalog.topics())) {
       const own = this.#pointsOf(topic, time);
-      if (points.length < POINTS_MAX) points.push(...own);
+      if (points.length < POINTS_PER_INTERVAL_MAX) points.push(...own);
       else for (const each of own) add(rests, ofNamespace(each));
       await budget.mayContinue();
     }

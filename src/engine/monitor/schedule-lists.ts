@@ -8,13 +8,13 @@ import { eventResponseBytes, PageByteBudget } from "../../models/events/topics/p
 import { scheduleKey, scheduleKeyName, scheduleKeyTopic } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { pageLimit } from "../common/page.ts";
+import { resolvePageLimit } from "../common/page.ts";
 import type { Schedule } from "../events/events-api.ts";
 import { TimeBudget } from "./budget.ts";
-import type { MonitorParts } from "./budget.ts";
+import type { MonitorDependencies } from "./budget.ts";
 import { decodePageToken, encodePageToken } from "./page-token.ts";
 
-export const RUN_SCHEDULES_MAX = 50;
+export const SCHEDULES_PER_RUNS_PAGE_MAX = 50;
 /** The maximum number of past runs, and of planned runs, listed per schedule. */
 const RUNS_MAX = 100;
 /** The number of names scanned between two checks of the time budget. */
@@ -56,7 +56,7 @@ export interface ScheduleRunsQuery extends SchedulesQuery {
 type Position = readonly [topic: string, name: string];
 
 export function listSchedules(
-  parts: MonitorParts,
+  parts: MonitorDependencies,
   topics: readonly Topic[],
   query: SchedulesQuery,
 ): Promise<SchedulesPage<ListedSchedule>> {
@@ -68,11 +68,11 @@ export function listSchedules(
 }
 
 export function listScheduleRuns(
-  parts: MonitorParts,
+  parts: MonitorDependencies,
   topics: readonly Topic[],
-  { limit = RUN_SCHEDULES_MAX, ...span }: ScheduleRunsQuery,
+  { limit = SCHEDULES_PER_RUNS_PAGE_MAX, ...span }: ScheduleRunsQuery,
 ): Promise<SchedulesPage<ScheduleRuns>> {
-  const query = { ...span, limit: Math.min(limit, RUN_SCHEDULES_MAX) };
+  const query = { ...span, limit: Math.min(limit, SCHEDULES_PER_RUNS_PAGE_MAX) };
   return pageOf(parts, { topics, query }, (schedule, key) => {
     const past = runsBefore(
       readPastRuns(parts.shard.tip, { ...schedule, key }, span.to),
@@ -143,11 +143,11 @@ interface Search {
 
 /** Builds a page. It ends at the limit, when `itemOf` returns undefined, or when time runs out. */
 async function pageOf<Item>(
-  parts: MonitorParts,
+  parts: MonitorDependencies,
   search: Search,
   itemOf: (schedule: Schedule, key: Key) => Item | undefined,
 ): Promise<SchedulesPage<Item>> {
-  const limit = pageLimit(search.query.limit);
+  const limit = resolvePageLimit(search.query.limit);
   const { found, total } = await firstNames(parts, search, limit + 1);
   const budget = new TimeBudget(parts);
   const schedules: Item[] = [];
@@ -178,7 +178,7 @@ interface Named {
  * Finds the first `count` matches. It scans the in-memory names (at most 100,000) rather than the
  * rows, which contain payloads.
  */
-async function firstNames(parts: MonitorParts, { topics, query }: Search, count: number) {
+async function firstNames(parts: MonitorDependencies, { topics, query }: Search, count: number) {
   const after = query.after === undefined ? undefined : decodePageToken(query.after, isPosition);
   const text = query.search?.toLowerCase() ?? "";
   const has = (name: string): boolean => text === "" || name.toLowerCase().includes(text);

@@ -7,16 +7,16 @@ import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetterCursor, DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetter } from "../events/events-api.ts";
 import { TimeBudget } from "./budget.ts";
-import type { MonitorParts } from "./budget.ts";
-import { deadLetterScan, requireDeadLettersIndexed } from "./filter.ts";
+import type { MonitorDependencies } from "./budget.ts";
+import { buildDeadLetterScan, requireDeadLettersIndexed } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import {
   areBoundedIntegers,
   decodePageToken,
-  positionMaxima,
+  pageTokenFieldLimits,
   encodePageToken,
 } from "./page-token.ts";
-import { PageItems } from "./search-events.ts";
+import { SearchPageBuilder } from "./search-events.ts";
 import type { WithPayloadSize, PageQuery, SearchPage } from "./search-events.ts";
 
 const ERRORS_MAX = 1000;
@@ -42,13 +42,13 @@ export interface DeadLetterPage extends SearchPage<WithPayloadSize<DeadLetter>> 
 }
 
 export async function searchDeadLetters(
-  parts: MonitorParts,
+  parts: MonitorDependencies,
   groups: readonly Group[],
   query: DeadLetterSearch,
 ): Promise<DeadLetterPage> {
   requireDeadLettersIndexed(groups);
-  const scan = deadLetterScan(groups, query, query.order !== "oldest");
-  const page = new PageItems<DeadLetter>(query);
+  const scan = buildDeadLetterScan(groups, query, query.order !== "oldest");
+  const page = new SearchPageBuilder<DeadLetter>(query);
   const places: DeadLetterCursor[] = [];
   const take = (found: DeadLetterMatch): boolean => {
     const { failed, group, partition, offset } = found;
@@ -96,6 +96,6 @@ export function deadLetterOf({ group, partition, offset, failed }: DeadLetterMat
 }
 
 export function isDeadLetterCursor(value: unknown): value is DeadLetterCursor {
-  const { time, group, partition } = positionMaxima;
+  const { time, group, partition } = pageTokenFieldLimits;
   return areBoundedIntegers(value, [time, group, partition, time]);
 }

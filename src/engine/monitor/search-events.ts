@@ -14,16 +14,16 @@ import type {
 } from "../../models/events/monitor/event-scan.ts";
 import { eventResponseBytes, PageByteBudget } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { pageLimit } from "../common/page.ts";
+import { resolvePageLimit } from "../common/page.ts";
 import type { Page, StoredEvent } from "../events/events-api.ts";
 import { TimeBudget } from "./budget.ts";
-import type { MonitorParts } from "./budget.ts";
-import { eventScan } from "./filter.ts";
+import type { MonitorDependencies } from "./budget.ts";
+import { buildEventScan } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import {
   areBoundedIntegers,
   decodePageToken,
-  positionMaxima,
+  pageTokenFieldLimits,
   encodePageToken,
 } from "./page-token.ts";
 
@@ -56,7 +56,7 @@ interface Stated extends StoredEvent {
 export type FoundEvent = WithPayloadSize<Stated>;
 
 /** Collects the items of a page up to its count and size limits. */
-export class PageItems<Event extends StoredEvent> {
+export class SearchPageBuilder<Event extends StoredEvent> {
   readonly items: WithPayloadSize<Event>[] = [];
   isFull = false;
   readonly #room = new PageByteBudget();
@@ -64,7 +64,7 @@ export class PageItems<Event extends StoredEvent> {
   readonly #payloadBytesMax: number;
 
   constructor({ limit, payloadBytesMax = Infinity }: PageQuery) {
-    this.#limit = pageLimit(limit);
+    this.#limit = resolvePageLimit(limit);
     this.#payloadBytesMax = payloadBytesMax;
   }
 
@@ -89,12 +89,12 @@ type Position = readonly [topic: string, ...cursor: ScanCursor];
 
 /** Searches `topics` one at a time. They must be sorted by name. */
 export async function searchEvents(
-  parts: MonitorParts,
+  parts: MonitorDependencies,
   topics: readonly Topic[],
   query: SearchQuery & { readonly onFound?: (behind: ScanCursor) => unknown },
 ): Promise<SearchPage<FoundEvent>> {
   const { shard, model } = parts;
-  const page = new PageItems<Stated>(query);
+  const page = new SearchPageBuilder<Stated>(query);
   const [firstTopic, ...firstCursor] =
     query.after === undefined ? (["", 0] as const) : decodePageToken(query.after, isPosition);
   const budget = new TimeBudget(parts);
@@ -106,7 +106,7 @@ export async function searchEvents(
   let scanned = 0;
   let isInTime = true;
   for (const topic of topics.filter(({ name }) => name >= firstTopic)) {
-    const scan = eventScan(model, topic, { ...query, order: query.order ?? "oldest" });
+    const scan = buildEventScan(model, topic, { ...query, order: query.order ?? "oldest" });
     if (scan === undefined) continue;
     let cursor: ScanCursor | undefined = topic.name === firstTopic ? firstCursor : [0];
     while (cursor !== undefined && model.catalog.byId(topic.id) === topic) {
@@ -127,7 +127,7 @@ export async function searchEvents(
 }
 
 /** A position in the search of a divided topic. `rank` orders positions across shards. */
-export interface RankedPosition {
+export interface CrossShardSearchPosition {
   readonly rank: string;
   readonly token: string;
 }
@@ -135,21 +135,21 @@ export interface RankedPosition {
 /** The search results from one shard's partitions of a divided topic. */
 export interface ShardSearchPage extends SearchPage<FoundEvent> {
   /** The position after each item, or undefined if the item came from the id index. */
-  readonly places: readonly RankedPosition[] | undefined;
+  readonly places: readonly CrossShardSearchPosition[] | undefined;
   /** The position that `next` refers to. */
-  readonly end: RankedPosition | undefined;
+  readonly end: CrossShardSearchPosition | undefined;
 }
 
 export async function searchLocalPartitions(
-  parts: MonitorParts,
+  parts: MonitorDependencies,
   topic: Topic,
   query: SearchQuery,
 ): Promise<ShardSearchPage> {
   const cursors: ScanCursor[] = [];
   const onFound = (cursor: ScanCursor): number => cursors.push(cursor);
   const page = await searchEvents(parts, [topic], { ...query, onFound });
-  const scan = eventScan(parts.model, topic, { ...query, order: query.order ?? "oldest" });
-  const ranked = (cursor: ScanCursor): RankedPosition => {
+  const scan = buildEventScan(parts.model, topic, { ...query, order: query.order ?? "oldest" });
+  const ranked = (cursor: ScanCursor): CrossShardSearchPosition => {
     const rank = scan === undefined ? "" : cursorSortKey(scan, cursor);
     return { rank, token: encodePageToken([topic.name, ...cursor]) };
   };
@@ -162,9 +162,9 @@ export async function searchLocalPartitions(
  * Looks up an exact id in the index. Returns false if that is inconclusive and a scan is needed.
  */
 function findByIndex(
-  { shard: { tip, now }, model, clock }: MonitorParts,
+  { shard: { tip, now }, model, clock }: MonitorDependencies,
   scan: EventScanQuery,
-  { id, page }: { readonly id: string | undefined; readonly page: PageItems<Stated> },
+  { id, page }: { readonly id: string | undefined; readonly page: SearchPageBuilder<Stated> },
 ): EventScanSlice | false {
   if (id === undefined) return false;
   const { topic, groups, group, states, from, to, matches } = scan;
@@ -198,7 +198,7 @@ function isPosition(value: unknown): value is Position {
   if (!Array.isArray(value) || value.length > 3) return false;
   const [topic, walk, place] = value as readonly unknown[];
   if (typeof topic !== "string" || !areBoundedIntegers([walk], [8])) return false;
-  const { time, partition } = positionMaxima;
+  const { time, partition } = pageTokenFieldLimits;
   if (typeof place === "string") return place.length <= 2048 && !/[^\0-\xff]/.test(place);
   return value.length === 2 || areBoundedIntegers(place, [time, partition, time]);
 }

@@ -8,7 +8,7 @@ import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { TimeBudget } from "./budget.ts";
-import type { MonitorParts, TallyReader } from "./budget.ts";
+import type { MonitorDependencies, TallyReader } from "./budget.ts";
 import { sharedGroups } from "./viewer.ts";
 
 /** The time budget per request. Topics not reached within it go on the next page. */
@@ -23,11 +23,11 @@ export interface Timelines {
 }
 
 export class TimelineReader {
-  readonly #parts: MonitorParts;
+  readonly #parts: MonitorDependencies;
   readonly #tallies: TallyReader;
   #firedTimes = new WeakMap<Partition, FiredSequenceCache>();
 
-  constructor(parts: MonitorParts, tallies: TallyReader) {
+  constructor(parts: MonitorDependencies, tallies: TallyReader) {
     this.#parts = parts;
     this.#tallies = tallies;
   }

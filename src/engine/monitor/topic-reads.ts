@@ -16,8 +16,8 @@ import { TimeBudget, TallyReader } from "./budget.ts";
 import { matchingGroups } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import { storeTaskProgress } from "./bulk-task-progress.ts";
-import { nextTaskStep } from "./bulk-task-step.ts";
-import type { BulkTaskStep, BulkTaskStepParts } from "./bulk-task-step.ts";
+import { planNextTaskStep } from "./bulk-task-step.ts";
+import type { BulkTaskStep, BulkTaskStepDependencies } from "./bulk-task-step.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
 import type { StatisticsPoint, RateHistory } from "./rate-history.ts";
 import { listScheduleRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
@@ -99,12 +99,12 @@ export interface RemoteMonitorCalls {
 }
 
 export class LocalTopicReads implements TopicReads {
-  readonly #parts: BulkTaskStepParts;
+  readonly #parts: BulkTaskStepDependencies;
   readonly #rates: RateHistory;
   readonly #tallies: TallyReader;
   readonly #timelines: TimelineReader;
 
-  constructor(parts: BulkTaskStepParts, rates: RateHistory) {
+  constructor(parts: BulkTaskStepDependencies, rates: RateHistory) {
     this.#parts = parts;
     this.#rates = rates;
     this.#tallies = new TallyReader(parts);
@@ -113,14 +113,14 @@ export class LocalTopicReads implements TopicReads {
   }
 
   topics(ids: TopicIds) {
-    return mapInSlices(this.#parts, ids, (id) => {
+    return mapInTimeSlices(this.#parts, ids, (id) => {
       const [topic] = this.#find([id]);
       return topic && topicStatus(this.#parts, topic);
     });
   }
 
   groups(places: readonly GroupRef[]) {
-    return mapInSlices(this.#parts, places, ({ topicId, group: name }) => {
+    return mapInTimeSlices(this.#parts, places, ({ topicId, group: name }) => {
       const [topic] = this.#find([topicId]);
       const group = topic && this.#parts.model.groups.of(topic).get(name);
       return group && groupStatus(this.#parts, group);
@@ -188,7 +188,7 @@ export class LocalTopicReads implements TopicReads {
   }
 
   withLastRuns(schedules: readonly TopicSchedule[]) {
-    return mapInSlices(this.#parts, schedules, ([topicId, schedule]) => {
+    return mapInTimeSlices(this.#parts, schedules, ([topicId, schedule]) => {
       return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topicId, schedule.name));
     });
   }
@@ -206,7 +206,7 @@ export class LocalTopicReads implements TopicReads {
   async step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> {
     const { shard } = this.#parts;
     await shard.backpressure();
-    const { row, count, change } = nextTaskStep(this.#parts, task);
+    const { row, count, change } = planNextTaskStep(this.#parts, task);
     if (count === 0 || task.dryRun === true) return { row, count };
     shard.run((tx) => {
       change(tx);
@@ -226,8 +226,8 @@ export class LocalTopicReads implements TopicReads {
 }
 
 /** Maps `read` over the items, yielding to the event loop between time slices. */
-export async function mapInSlices<Item, Result>(
-  parts: Pick<BulkTaskStepParts, "shard" | "clock" | "model">,
+export async function mapInTimeSlices<Item, Result>(
+  parts: Pick<BulkTaskStepDependencies, "shard" | "clock" | "model">,
   items: readonly Item[],
   read: (item: Item) => Result,
 ): Promise<Result[]> {

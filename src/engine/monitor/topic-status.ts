@@ -9,7 +9,7 @@ import {
 } from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import type { MonitorParts } from "./budget.ts";
+import type { MonitorDependencies } from "./budget.ts";
 import { sharedGroups } from "./viewer.ts";
 
 /** The maximum number of members listed per group. `memberCount` includes all members. */
@@ -57,7 +57,7 @@ export interface TopicStatus extends Backlog {
   readonly partitionShards?: readonly number[];
 }
 
-export function groupStatus({ shard: { tip } }: MonitorParts, group: Group): GroupStatus {
+export function groupStatus({ shard: { tip } }: MonitorDependencies, group: Group): GroupStatus {
   const oldestDueAts: Record<number, number> = {};
   const parts = Array.from(group.partitions, ([number, at]) => {
     const backlog = partitionBacklog(tip, at);
@@ -81,7 +81,7 @@ export function groupStatus({ shard: { tip } }: MonitorParts, group: Group): Gro
   };
 }
 
-export function topicStatus(parts: MonitorParts, topic: Topic): TopicStatus {
+export function topicStatus(parts: MonitorDependencies, topic: Topic): TopicStatus {
   const { partitions } = topic;
   const groups = sharedGroups(parts.model, topic).map((group) => groupStatus(parts, group));
   const all: readonly Backlog[] =

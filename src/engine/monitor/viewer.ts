@@ -7,7 +7,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
-import type { Access } from "../auth/access.ts";
+import type { UserPermissions } from "../auth/access.ts";
 import { eventOperations } from "../operations/event-operations.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import { firstDenial, authorizeOperation } from "../operations/authorize.ts";
@@ -16,7 +16,7 @@ import { maySeePayloads } from "../operations/payload-permissions.ts";
 import type { Account } from "../auth/users.ts";
 import type { EventsApi } from "../events/events-api.ts";
 
-export interface MonitorViewerParts {
+export interface MonitorViewerDependencies {
   readonly model: EventsModel;
   readonly namespace: string;
   /** Returns the namespace's id, or throws NOT_FOUND. */
@@ -39,9 +39,9 @@ function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[
 }
 
 export class MonitorViewer {
-  readonly #parts: MonitorViewerParts;
+  readonly #parts: MonitorViewerDependencies;
 
-  constructor(parts: MonitorViewerParts) {
+  constructor(parts: MonitorViewerDependencies) {
     this.#parts = parts;
   }
 
@@ -58,7 +58,7 @@ export class MonitorViewer {
   }
 
   /** The user's permissions, or undefined for unrestricted access. */
-  get access(): Access | undefined {
+  get access(): UserPermissions | undefined {
     return this.#parts.account?.access;
   }
 

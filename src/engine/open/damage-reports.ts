@@ -12,7 +12,7 @@ import type { EngineMetrics } from "../common/metrics.ts";
 import { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import { describeRowInView } from "./row-names.ts";
 
-export class DamageReports {
+export class DamageReporter {
   /** The view used to look up names. It is set once the base tree is open. */
   view: ReadView | undefined;
   readonly #metrics: EngineMetrics;
@@ -42,7 +42,7 @@ export class DamageReports {
     for (const message of early) this.#log(message, isOpen);
   }
 
-  /** Reports a damaged row and returns its description. This implements DamageNamer. */
+  /** Reports a damaged row and returns its description. This implements DamagedRowDescriber. */
   readonly name = (damage: StorageDamage): string | undefined => {
     const { view } = this;
     const { file, key, problem } = damage;

@@ -10,14 +10,17 @@ import { encodeRowPage } from "../../cluster/row-pages.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 
-export interface DivergedRowsParts {
+export interface DivergedRowsDependencies {
   readonly disk: Disk;
   readonly base: BaseTree;
   readonly openStore: (directory: string) => Promise<BaseTree>;
 }
 
 /** Copies the rows and resolves to the new directory. After a crash, the same copy is resumed. */
-export async function saveDivergedRows(path: string, parts: DivergedRowsParts): Promise<string> {
+export async function saveDivergedRows(
+  path: string,
+  parts: DivergedRowsDependencies,
+): Promise<string> {
   const { disk, base, openStore } = parts;
   // Put the log's checksum in the directory name, since two diverged logs can end at the same
   // index.

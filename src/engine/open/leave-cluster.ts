@@ -162,12 +162,15 @@ async function catchUp(
   { base, state, disk, clock, memtableBytesMax }: Found,
   { log: stream, logMadeAt }: LogConnection,
 ): Promise<ShutdownPosition> {
-  if (!isSameLog(logMadeAt, state.log)) throw otherLogError(path);
+  if (!isSameLog(logMadeAt, state.log)) throw logMismatchError(path);
   const { newest } = await positionInStream(stream, clock, base.appliedIndex);
   return applyLog(path, newest, { base, stream, disk, clock, memtableBytesMax });
 }
 
-export interface ApplyLogParts extends Pick<DetachOptions, "disk" | "clock" | "memtableBytesMax"> {
+export interface ApplyLogDependencies extends Pick<
+  DetachOptions,
+  "disk" | "clock" | "memtableBytesMax"
+> {
   readonly base: BaseTree;
   readonly stream: LogConnection["log"];
   /** Wraps every wait for the NATS servers, so that the caller can impose a timeout. */
@@ -178,7 +181,7 @@ export interface ApplyLogParts extends Pick<DetachOptions, "disk" | "clock" | "m
 export async function applyLog(
   path: string,
   to: number,
-  parts: ApplyLogParts,
+  parts: ApplyLogDependencies,
 ): Promise<ShutdownPosition> {
   const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);
@@ -240,7 +243,7 @@ export function incompleteCopyError(path: string): CronosError {
   );
 }
 
-export function otherLogError(path: string): CronosError {
+export function logMismatchError(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `The log on these servers does not belong to the node in ${path}: omit --cluster`,

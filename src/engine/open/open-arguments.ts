@@ -6,8 +6,8 @@ import type { EngineSettings } from "../common/settings.ts";
 import {
   anyValue,
   checkShape,
-  fields,
-  func,
+  objectWithFields,
+  functionShape,
   object,
   oneOf,
   optional,
@@ -24,13 +24,13 @@ const others = { nodeId: optional(text), fsyncMode: optional(oneOf(fsyncModes)) 
 const names = Object.keys(defaultEngineSettings);
 /** All settings except those in `others` are non-negative integers. */
 const settingShapes = Object.fromEntries(names.map((name) => [name, optional(amount)]));
-const settings = fields<EngineSettings>({
+const settings = objectWithFields<EngineSettings>({
   ...(settingShapes as FieldShapes<EngineSettings>),
   ...others,
 });
 
 const address = optional({ ...text, expected: '"host:port", or ":port" for loopback' });
-const listen = fields<ListenOptions>({
+const listen = objectWithFields<ListenOptions>({
   http: address,
   grpc: address,
   resp: address,
@@ -41,13 +41,13 @@ const listen = fields<ListenOptions>({
 });
 
 const options = optional(
-  fields<OpenOptions>({
+  objectWithFields<OpenOptions>({
     listen: optional(listen),
     settings: orNull(settings),
     metrics: orNull(object),
-    warn: orNull(func),
-    info: orNull(func),
-    sendPoints: orNull(func),
+    warn: orNull(functionShape),
+    info: orNull(functionShape),
+    sendPoints: orNull(functionShape),
     clock: orNull(oneOf(["real", "simulated"])),
   }),
 );

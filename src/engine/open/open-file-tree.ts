@@ -9,7 +9,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import type { DamageNamer } from "../../store/name-damage.ts";
+import type { DamagedRowDescriber } from "../../store/name-damage.ts";
 import { RoutedTree } from "../../store/routed-tree.ts";
 import { requireManifest } from "../../store/runs/missing-files.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
@@ -24,17 +24,17 @@ const rules = [
   { prefix: "Sw", bytes: 6 },
 ];
 
-export interface TreeReporters {
+export interface TreeErrorCallbacks {
   readonly warn: (message: string) => void;
   /** Names a damaged row when one is read. */
-  readonly nameDamage?: DamageNamer | undefined;
+  readonly nameDamage?: DamagedRowDescriber | undefined;
 }
 
 /** Opens the tree in `directory`, which must be locked by the caller. */
 export async function openFileTree(
   disk: Disk,
   directory: string,
-  { warn, nameDamage }: TreeReporters,
+  { warn, nameDamage }: TreeErrorCallbacks,
 ): Promise<BaseTree> {
   // The module is loaded lazily, so that simulations do not need the native library.
   const { openLmdbTree } = await import("../../store/lmdb/lmdb-tree.ts");
@@ -48,7 +48,7 @@ export async function openFileTree(
   }
 }
 
-export interface RunFilesOptions extends TreeReporters {
+export interface RunFilesOptions extends TreeErrorCallbacks {
   readonly disk: Disk;
   /** The store's directory. The run files are in its runs/ subdirectory. */
   readonly directory: string;

@@ -41,18 +41,18 @@ import type { DiskSpace } from "../../shard/disk-reserve.ts";
 import { explainDirectoryErrors, diskSpaceOf } from "../common/data-directory.ts";
 import { SpillFiles } from "../common/spill-files.ts";
 import { Engine } from "../engine.ts";
-import type { EngineParts } from "../engine.ts";
+import type { EngineDependencies } from "../engine.ts";
 import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
 import { recordCleanShutdown } from "./leave-cluster.ts";
 import { openFileTree } from "./open-file-tree.ts";
 import { saveDivergedRows } from "./diverged-rows.ts";
-import type { DivergedRowsParts } from "./diverged-rows.ts";
+import type { DivergedRowsDependencies } from "./diverged-rows.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { storeFileBlocks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 
 /** The callbacks that the server supplies when it opens a node's engine. */
-export type EngineCallbacks = Pick<EngineParts, "metrics" | "warn" | "sendPoints">;
+export type EngineCallbacks = Pick<EngineDependencies, "metrics" | "warn" | "sendPoints">;
 
 export interface OpenNodeOptions extends Pick<
   ClusterNodeOptions,
@@ -83,7 +83,7 @@ export interface OpenNodeOptions extends Pick<
 }
 
 /** A running cluster node. */
-export interface OpenNode {
+export interface RunningClusterNode {
   /** The name of the current leader, if it is known. */
   readonly leader: string | undefined;
   /** The cluster as this node sees it. */
@@ -118,7 +118,10 @@ export interface OpenNode {
   close(): Promise<void>;
 }
 
-export async function openNode(path: string, options: OpenNodeOptions): Promise<OpenNode> {
+export async function openNode(
+  path: string,
+  options: OpenNodeOptions,
+): Promise<RunningClusterNode> {
   const { clock, settings, place, warn } = options;
   const disk = new RealDisk();
   await explainDirectoryErrors(path, disk.makeDirectory(path));
@@ -192,7 +195,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
 /** Returns access to the state files that the node keeps next to its rows. */
 function filesOf(
   path: string,
-  { connection, ...parts }: DivergedRowsParts & { readonly connection: NodeConnection },
+  { connection, ...parts }: DivergedRowsDependencies & { readonly connection: NodeConnection },
   { clock, warn }: OpenNodeOptions,
 ): Pick<ClusterNodeOptions, "copyPlace" | "historyFile" | "setAside" | "onRowsLeft"> {
   const { disk } = parts;
@@ -211,7 +214,7 @@ function filesOf(
   };
 }
 
-interface OpenedParts extends Pick<OpenNode, "close" | "retire" | "streams" | "process"> {
+interface OpenedParts extends Pick<RunningClusterNode, "close" | "retire" | "streams" | "process"> {
   readonly connection: NodeConnection;
 }
 
@@ -219,7 +222,7 @@ function opened(
   node: ClusterNode,
   { connection, ...rest }: OpenedParts,
   { clock, deadlines: { timeoutMs } = defaultClusterTimeouts }: OpenNodeOptions,
-): OpenNode {
+): RunningClusterNode {
   return {
     ...rest,
     streamAdmin: connection.streamAdmin,
@@ -307,7 +310,7 @@ function processOf(
 /** Returns the callbacks that open the engine as a leader and as a follower. */
 function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
-  parts: Pick<EngineParts, "base" | "random" | "spillFiles"> & { readonly disk: DiskSpace },
+  parts: Pick<EngineDependencies, "base" | "random" | "spillFiles"> & { readonly disk: DiskSpace },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
   // Retain at least one memtable's worth of log. Otherwise it would be trimmed at each flush, every
   // few seconds, and a briefly disconnected node or client would miss records.

@@ -26,7 +26,7 @@ import { untraced } from "../../ports/tracing.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { SpillFiles } from "../common/spill-files.ts";
-import { DamageReports } from "./damage-reports.ts";
+import { DamageReporter } from "./damage-reports.ts";
 import { removeWorldAccess } from "./remove-world-access.ts";
 import { explainDirectoryErrors, diskSpaceOf } from "../common/data-directory.ts";
 import type { ListenOptions } from "./listen-options.ts";
@@ -36,8 +36,8 @@ import type { EngineMetrics } from "../common/metrics.ts";
 import { noMetrics } from "../common/metrics.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { SendPoints } from "../series/standing/subscription-sender.ts";
-import { recoveryReport } from "./recovery-report.ts";
-import { engineSettings } from "../common/settings.ts";
+import { formatRecoveryReport } from "./recovery-report.ts";
+import { resolveEngineSettings } from "../common/settings.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 import { checkUnsharded, readShardIdentity, storedShardCount } from "../layout/rows.ts";
 
@@ -73,7 +73,7 @@ export interface ShardOpenOptions extends OpenOptions {
 }
 
 /** The system dependencies, which a simulation replaces with its own. */
-export interface OpenComponents {
+export interface SystemDependencies {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly random: Random;
@@ -118,8 +118,8 @@ export async function openWithClock(
   options: OpenOptions,
 ): Promise<Engine> {
   if (path === ":memory:") return openMemory(clock, options);
-  const { metrics, warn } = reportersOf(options);
-  const damage = new DamageReports({ clock, metrics, warn });
+  const { metrics, warn } = resolveMetricsAndWarn(options);
+  const damage = new DamageReporter({ clock, metrics, warn });
   let isOpen = false;
   try {
     const engine = await openDirectory(path, realComponents({ clock, damage, warn }), options);
@@ -136,21 +136,25 @@ export async function openWithClock(
 /** Opens a database in a directory, using the given clock, disk and other system dependencies. */
 export async function openDirectory(
   path: string,
-  components: OpenComponents,
+  components: SystemDependencies,
   options: ShardOpenOptions = {},
 ): Promise<Engine> {
   const { disk, clock, random } = components;
-  const settings = engineSettings(options.settings);
+  const settings = resolveEngineSettings(options.settings);
   await explainDirectoryErrors(path, disk.makeDirectory(path));
   const unlock = await explainDirectoryErrors(
     path,
-    disk.lockDirectory(path, reportersOf(options).warn),
+    disk.lockDirectory(path, resolveMetricsAndWarn(options).warn),
   );
   try {
-    await removeWorldAccess(disk, path, reportersOf(options).warn);
+    await removeWorldAccess(disk, path, resolveMetricsAndWarn(options).warn);
     await refuseUnfinishedCopy(disk, path);
     await refuseWithoutLog(disk, path);
-    const spillFiles = await SpillFiles.open(path, { disk, settings, ...reportersOf(options) });
+    const spillFiles = await SpillFiles.open(path, {
+      disk,
+      settings,
+      ...resolveMetricsAndWarn(options),
+    });
     const logDirectory = await openLogDirectory(disk, path);
     const log = await openSegmentLog(logDirectory, { disk, clock, random }, settings);
     const { head } = log;
@@ -170,12 +174,12 @@ export async function openDirectory(
       clock,
       random,
       settings,
-      ...reportersOf(options),
+      ...resolveMetricsAndWarn(options),
       sendPoints: options.sendPoints,
       ignoresQuotas: options.ignoresQuotas,
       release: () => spillFiles.close().finally(unlock),
       spillFiles,
-      marks: openMarks(disk, `${path}/in-work`, reportersOf(options).warn),
+      marks: openMarks(disk, `${path}/in-work`, resolveMetricsAndWarn(options).warn),
       freeBytes: () => disk.freeBytes(path),
       disk: diskSpaceOf(disk, path, settings),
     });
@@ -186,7 +190,7 @@ export async function openDirectory(
       await engine.close();
       throw error;
     }
-    options.info?.(recoveryReport({ head, applied, durationMs, tornTail: log.tornTail }));
+    options.info?.(formatRecoveryReport({ head, applied, durationMs, tornTail: log.tornTail }));
     return engine;
   } catch (error) {
     await unlock();
@@ -248,8 +252,8 @@ function openMemory(clock: Clock, options: OpenOptions): Promise<Engine> {
     base: openMemoryTree(),
     clock,
     random: new RealRandom(),
-    settings: engineSettings(options.settings),
-    ...reportersOf(options),
+    settings: resolveEngineSettings(options.settings),
+    ...resolveMetricsAndWarn(options),
     sendPoints: options.sendPoints,
     release: async () => {},
     freeBytes: async () => 0,
@@ -262,9 +266,9 @@ function realComponents({
   warn,
 }: {
   readonly clock: Clock;
-  readonly damage: DamageReports;
+  readonly damage: DamageReporter;
   readonly warn: (message: string) => void;
-}): OpenComponents {
+}): SystemDependencies {
   const disk = new RealDisk();
   return {
     clock,
@@ -283,7 +287,7 @@ interface Reports {
   readonly warn: (message: string) => void;
 }
 
-export function reportersOf(options: OpenOptions): Reports {
+export function resolveMetricsAndWarn(options: OpenOptions): Reports {
   return {
     metrics: options.metrics ?? noMetrics,
     warn: options.warn ?? ((message) => process.emitWarning(message, "CronosDB")),

@@ -1,7 +1,7 @@
 /** Describes the recovery of a database's log, in one line. */
 import type { TornTail } from "../../log/segments/open-segments.ts";
 
-export interface Recovery {
+export interface LogRecoverySummary {
   /** The index of the log's newest record. */
   readonly head: number;
   /** The index of the newest record that was already in the store. */
@@ -11,7 +11,12 @@ export interface Recovery {
   readonly tornTail: TornTail | undefined;
 }
 
-export function recoveryReport({ head, applied, durationMs, tornTail }: Recovery): string {
+export function formatRecoveryReport({
+  head,
+  applied,
+  durationMs,
+  tornTail,
+}: LogRecoverySummary): string {
   const replayed = Math.max(0, head - applied);
   const text =
     `Log ends at record ${head}: ${replayed} records were not in the store yet and were ` +

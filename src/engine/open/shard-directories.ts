@@ -24,7 +24,7 @@ export async function checkMetaShardExists(disk: Disk, dataDir: string): Promise
   throw new CronosError("CORRUPTION", `${text}: put it back, or restore a backup`);
 }
 
-export async function refuseHalfDetached(disk: Disk, dataDir: string): Promise<void> {
+export async function throwIfDetachInterrupted(disk: Disk, dataDir: string): Promise<void> {
   if ((await nodeFile(disk, dataDir).read())?.isDetaching !== true) return;
   const text = `A --detach of ${dataDir} was interrupted: run it again`;
   throw new CronosError("INVALID_ARGUMENT", text);

@@ -1,5 +1,5 @@
 /** Helpers that format audit log entries. */
-import type { Actor, AuditEntry } from "../auth/audit-log.ts";
+import type { AuditActor, AuditEntry } from "../auth/audit-log.ts";
 import type { EventSelector } from "../events/events-api.ts";
 
 export interface AuditedEventChange {
@@ -13,7 +13,10 @@ export interface AuditedEventChange {
  * Builds the entry for cancelled or rescheduled events. Returns false if a program changed only one
  * event, which is routine.
  */
-export function eventsAuditEntry(change: AuditedEventChange, actor: Actor): AuditEntry | false {
+export function eventsAuditEntry(
+  change: AuditedEventChange,
+  actor: AuditActor,
+): AuditEntry | false {
   const { selector, count, at } = change;
   if (count < (actor.isAtConsole === true ? 1 : 2)) return false;
   const { topic, ids, prefix, meta } = selector;

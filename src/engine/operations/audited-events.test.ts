@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
-import { auditedEvents } from "./audited-events.ts";
+import { withEventAuditing } from "./audited-events.ts";
 
 test("changes are audited, except failed, empty and routine ones", async (t) => {
   const db = await EngineFixture.start(t);
   const { changes } = db.engine.users;
   const as = (isAtConsole: boolean) => {
     const actor = { name: "ann", isAtConsole };
-    return auditedEvents(db.events, { changes, actor, namespace: "global" });
+    return withEventAuditing(db.events, { changes, actor, namespace: "global" });
   };
   const program = as(false);
   const person = as(true);

@@ -2,18 +2,18 @@
  * Wraps the events interface so that operations with an `audit` callback are written to the audit
  * log.
  */
-import type { Actor, AuditLog } from "../auth/audit-log.ts";
+import type { AuditActor, AuditLog } from "../auth/audit-log.ts";
 import type { EventsApi } from "../events/events-api.ts";
-import { eventOperation } from "./event-operations.ts";
+import { eventOperationByName } from "./event-operations.ts";
 
 export interface AuditContext {
   readonly changes: AuditLog;
-  readonly actor: Actor;
+  readonly actor: AuditActor;
   readonly namespace: string;
 }
 
 /** Returns the wrapper. An audited operation resolves only once its entry is durable. */
-export function auditedEvents<Events extends EventsApi>(
+export function withEventAuditing<Events extends EventsApi>(
   events: Events,
   noting: AuditContext,
 ): Events {
@@ -22,7 +22,7 @@ export function auditedEvents<Events extends EventsApi>(
     get(_target, name) {
       const value: unknown = Reflect.get(events, name, events);
       if (typeof value !== "function") return value;
-      const { audit } = eventOperation(String(name));
+      const { audit } = eventOperationByName(String(name));
       if (audit === undefined) return value.bind(events);
       return async (...args: readonly unknown[]): Promise<unknown> => {
         const result: unknown = await Reflect.apply(value, events, args);

@@ -1,5 +1,5 @@
 /** Checks the permissions of an operation, for every protocol. */
-import type { AccessRequest, Denial } from "../auth/access-request.ts";
+import type { AccessRequest, AccessDenial } from "../auth/access-request.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import type { Account } from "../auth/users.ts";
 import type { OperationArguments, Operation, OperationScope } from "./operation.ts";
@@ -28,7 +28,7 @@ export function authorizeOperation(
 export function firstDenial(
   { access }: Account,
   requests: readonly AccessRequest[],
-): Denial | undefined {
+): AccessDenial | undefined {
   for (const request of requests) {
     const denial = access.denial(request);
     if (denial !== undefined) return denial;

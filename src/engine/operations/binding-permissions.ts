@@ -2,7 +2,7 @@
  * A binding from a topic to a bucket runs as the user who created it, and only while that user may
  * subscribe to the topic and write to the bucket.
  */
-import { deniedKind } from "../auth/access-request.ts";
+import { deniedResourceKind } from "../auth/access-request.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import type { BindingResources } from "../documents/bindings/document-bindings.ts";
 import { documentOperations } from "./document-operations.ts";
@@ -37,7 +37,7 @@ export function backgroundWorkDenial(
     const denial = account.access.denial(request);
     if (denial === undefined) continue;
     const object = Buffer.from(denial.object, "latin1").toString("utf8");
-    return `${shown} may not use ${deniedKind(denial, request)} ${object}`;
+    return `${shown} may not use ${deniedResourceKind(denial, request)} ${object}`;
   }
   return undefined;
 }
@@ -46,7 +46,7 @@ export function backgroundWorkDenial(
  * Returns the user that this account's bindings run as. For an administrator without a password it
  * returns undefined, which means the server itself.
  */
-export function bindingUser(account: Account | undefined): string | undefined {
+export function bindingRunAsUser(account: Account | undefined): string | undefined {
   if (account === undefined) return undefined;
   const { isAdministrator, state } = account.access;
   return isAdministrator && state.noPassword ? undefined : account.name;

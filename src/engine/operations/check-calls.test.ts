@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  returnsSynchronously,
+  withSynchronousResult,
   withArgumentChecks,
-  returnsChecked,
-  takesArguments,
-  takesRestArguments,
+  withCheckedResult,
+  defineCallSignature,
+  withRestParameter,
 } from "./check-calls.ts";
 import { number, text } from "../common/shape.ts";
 
@@ -20,13 +20,13 @@ interface Outer {
   readonly part: Inner;
 }
 
-const innerRows = { double: takesArguments({ value: number }) };
+const innerRows = { double: defineCallSignature({ value: number }) };
 const inner: Inner = { double: async (value) => value * 2 };
 const checked = withArgumentChecks<Outer>("outer", {
   name: "data",
-  join: takesRestArguments(takesArguments({ first: text }), "others", text),
-  size: returnsSynchronously(takesArguments({ value: text })),
-  inner: returnsChecked(takesArguments(), withArgumentChecks<Inner>("inner", innerRows)),
+  join: withRestParameter(defineCallSignature({ first: text }), "others", text),
+  size: withSynchronousResult(defineCallSignature({ value: text })),
+  inner: withCheckedResult(defineCallSignature(), withArgumentChecks<Inner>("inner", innerRows)),
   part: innerRows,
 })({
   name: "n",

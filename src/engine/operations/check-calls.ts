@@ -2,9 +2,9 @@
  * Wraps an interface so that its functions validate their arguments first. A table gives each
  * function's signature, and the compiler reports a missing entry:
  *
- *   const checkedKeys = withArgumentChecks<KeysApi>("keys", {
- *     get: takesArguments({ key: bytes }),
- *     set: takesArguments({ key: bytes, value, options: optional(setOptions) }),
+ *   const withKeysArgumentChecks = withArgumentChecks<KeysApi>("keys", {
+ *     get: defineCallSignature({ key: bytes }),
+ *     set: defineCallSignature({ key: bytes, value, options: optional(setOptions) }),
  *     …
  *
  * On invalid arguments, an async function rejects and a synchronous function throws.
@@ -43,12 +43,12 @@ export type CallSignatures<Api> = {
 };
 
 /** Builds a signature from argument names and shapes. */
-export function takesArguments(args: Readonly<Record<string, Shape>> = {}): CallSignature {
+export function defineCallSignature(args: Readonly<Record<string, Shape>> = {}): CallSignature {
   return { names: Object.keys(args), shapes: Object.values(args), isAtOnce: false };
 }
 
 /** Adds a rest parameter to a signature. */
-export function takesRestArguments(row: CallSignature, name: string, rest: Shape): CallSignature {
+export function withRestParameter(row: CallSignature, name: string, rest: Shape): CallSignature {
   return { ...row, names: [...row.names, name], rest };
 }
 
@@ -63,12 +63,12 @@ function sizeOf(value: unknown): number {
 }
 
 /** Marks a function as returning synchronously rather than a promise. */
-export function returnsSynchronously<Kind extends CallSignature>(row: Kind): Kind {
+export function withSynchronousResult<Kind extends CallSignature>(row: Kind): Kind {
   return { ...row, isAtOnce: true };
 }
 
 /** Marks a function as returning an object that is to be wrapped with `checked`. */
-export function returnsChecked<Api>(
+export function withCheckedResult<Api>(
   row: CallSignature,
   checked: (api: Api, itemsMax?: number) => Api,
 ): CallSignature {
@@ -146,7 +146,7 @@ function callOf(name: string, row: CallSignature, rejects: boolean): Wrap {
   return (method, api, itemsMax) => {
     assert(typeof method === "function", "What takes arguments must be a function");
     return (...args: unknown[]): unknown => {
-      const refusal = argumentsError(row, args, { name, itemsMax });
+      const refusal = findArgumentError(row, args, { name, itemsMax });
       if (refusal === undefined) return checkResult(Reflect.apply(method, api, args), itemsMax);
       if (rejects) return Promise.reject(refusal);
       throw refusal;
@@ -155,7 +155,7 @@ function callOf(name: string, row: CallSignature, rejects: boolean): Wrap {
 }
 
 /** Returns the error for too many items or for the first invalid argument, if any. */
-export function argumentsError(
+export function findArgumentError(
   { names, shapes, rest, countItems }: CallSignature,
   args: readonly unknown[],
   { name, itemsMax }: { readonly name: string; readonly itemsMax: number | undefined },

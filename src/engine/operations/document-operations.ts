@@ -5,11 +5,11 @@
 import { readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
-import { adminRequest } from "../auth/admin-request.ts";
+import { adminAccessRequest } from "../auth/admin-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import { moveCollectionAction } from "../auth/roles.ts";
 import {
-  fields,
+  objectWithFields,
   flag,
   listOf,
   number,
@@ -42,7 +42,7 @@ import type {
   BucketCursorCall,
 } from "../documents/library/document-source.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
-import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
+import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
 import type { CallSignature } from "./check-calls.ts";
 import { namespaceAccessRequest, parseCommandRule } from "./operation.ts";
 import type { OperationArguments, Operation, OperationScope } from "./operation.ts";
@@ -88,7 +88,7 @@ const limited = { ...skipping, limit: optional(number) };
 
 const filter = { filter: document };
 const someFilter = { filter: optional(document) };
-const searchOptions = optional(fields<SearchOptions>(search));
+const searchOptions = optional(objectWithFields<SearchOptions>(search));
 const one = { ...projected, ...skipping };
 
 type Doc = AnyDocument;
@@ -112,7 +112,7 @@ function onBucket(command: string, use: Use): (row?: CallSignature) => Operation
     const keys = bucket === undefined ? [] : [toBinaryString(bucket)];
     return [{ ...namespaceAccessRequest(namespace, rule), keys, reads: use !== "write" }];
   };
-  return (row = takesArguments()) => ({ ...row, rule, writes: () => writes, needs });
+  return (row = defineCallSignature()) => ({ ...row, rule, writes: () => writes, needs });
 }
 
 /** Extends an operation's access requests with the fields that `more` returns. */
@@ -143,8 +143,10 @@ const watch = needing(
     "watch blocking slow",
     "read",
   )(
-    returnsSynchronously(
-      takesArguments({ options: optional(fields<WatchOptions>({ after: optional(text) })) }),
+    withSynchronousResult(
+      defineCallSignature({
+        options: optional(objectWithFields<WatchOptions>({ after: optional(text) })),
+      }),
     ),
   ),
   (_args, { bucket }) => (bucket === undefined ? { ranges: [{}] } : {}),
@@ -167,7 +169,7 @@ function withPipeline(operation: Operation): Operation {
       const other = { namespace: namespace ?? place.namespace, bucket };
       return (isWritten ? merge : query).needs([], other);
     });
-    const clients = pipelineListsClients(pipeline) ? [adminRequest("client|list")] : [];
+    const clients = pipelineListsClients(pipeline) ? [adminAccessRequest("client|list")] : [];
     return [...own.needs([], place), ...others, ...clients];
   };
   return { ...operation, needs };
@@ -178,7 +180,7 @@ const aggregate: Operation = {
     onBucket(
       "aggregate slow",
       "read",
-    )(takesArguments({ pipeline: documents, options: searchOptions })),
+    )(defineCallSignature({ pipeline: documents, options: searchOptions })),
   ),
   writes: (args) => bucketsInPipeline(pipelineIn(args)).some(({ isWritten }) => isWritten),
 };
@@ -187,13 +189,13 @@ const count = onBucket(
   "count slow",
   "read",
 )(
-  takesArguments({
+  defineCallSignature({
     ...someFilter,
-    options: optional(fields<CountOptions>({ ...search, ...limited })),
+    options: optional(objectWithFields<CountOptions>({ ...search, ...limited })),
   }),
 );
 
-const indexOptions = fields<IndexOptions>({
+const indexOptions = objectWithFields<IndexOptions>({
   name: optional(text),
   unique: optional(flag),
   sparse: optional(flag),
@@ -218,7 +220,7 @@ const vector: Shape = {
   },
 };
 
-const vectorOptions = fields<VectorSearchOptions<Doc>>({
+const vectorOptions = objectWithFields<VectorSearchOptions<Doc>>({
   limit: optional(number),
   filter: optional(document),
   minScore: optional(number),
@@ -230,17 +232,20 @@ const vectorOptions = fields<VectorSearchOptions<Doc>>({
 
 /** The bucket operations that are available inside a transaction. */
 const inTransactions = {
-  insert: inserting(takesArguments({ document })),
-  insertOne: inserting(takesArguments({ document })),
-  insertMany: inserting(takesArguments({ documents })),
+  insert: inserting(defineCallSignature({ document })),
+  insertOne: inserting(defineCallSignature({ document })),
+  insertMany: inserting(defineCallSignature({ documents })),
   find: querying(
-    takesArguments({
+    defineCallSignature({
       ...someFilter,
-      options: optional(fields<FindOptions<Doc>>({ ...one, ...limited })),
+      options: optional(objectWithFields<FindOptions<Doc>>({ ...one, ...limited })),
     }),
   ),
   findOne: querying(
-    takesArguments({ ...someFilter, options: optional(fields<FindOneOptions<Doc>>(one)) }),
+    defineCallSignature({
+      ...someFilter,
+      options: optional(objectWithFields<FindOneOptions<Doc>>(one)),
+    }),
   ),
   aggregate,
   count,
@@ -248,67 +253,71 @@ const inTransactions = {
   distinct: onBucket(
     "distinct slow",
     "read",
-  )(takesArguments({ field: text, ...someFilter, options: searchOptions })),
+  )(defineCallSignature({ field: text, ...someFilter, options: searchOptions })),
   updateOne: updating(
-    takesArguments({
+    defineCallSignature({
       ...filter,
       update,
-      options: optional(fields<UpdateOneOptions<Doc>>({ ...sorted, ...upserting, ...filtering })),
+      options: optional(
+        objectWithFields<UpdateOneOptions<Doc>>({ ...sorted, ...upserting, ...filtering }),
+      ),
     }),
   ),
   updateMany: updating(
-    takesArguments({
+    defineCallSignature({
       ...filter,
       update,
-      options: optional(fields<UpdateOptions>({ ...search, ...upserting, ...filtering })),
+      options: optional(objectWithFields<UpdateOptions>({ ...search, ...upserting, ...filtering })),
     }),
   ),
   replaceOne: updating(
-    takesArguments({
+    defineCallSignature({
       ...filter,
       document,
-      options: optional(fields<ReplaceOptions<Doc>>({ ...sorted, ...upserting })),
+      options: optional(objectWithFields<ReplaceOptions<Doc>>({ ...sorted, ...upserting })),
     }),
   ),
-  deleteOne: deleting(takesArguments({ ...filter, options: searchOptions })),
-  deleteMany: deleting(takesArguments({ ...filter, options: searchOptions })),
+  deleteOne: deleting(defineCallSignature({ ...filter, options: searchOptions })),
+  deleteMany: deleting(defineCallSignature({ ...filter, options: searchOptions })),
   findOneAndUpdate: modifying(
-    takesArguments({
+    defineCallSignature({
       ...filter,
       update,
-      options: optional(fields<FindOneAndUpdateOptions<Doc>>({ ...returning, ...filtering })),
+      options: optional(
+        objectWithFields<FindOneAndUpdateOptions<Doc>>({ ...returning, ...filtering }),
+      ),
     }),
   ),
   findOneAndReplace: modifying(
-    takesArguments({
+    defineCallSignature({
       ...filter,
       document,
-      options: optional(fields<FindOneAndReplaceOptions<Doc>>(returning)),
+      options: optional(objectWithFields<FindOneAndReplaceOptions<Doc>>(returning)),
     }),
   ),
   findOneAndDelete: modifying(
-    takesArguments({
+    defineCallSignature({
       ...filter,
-      options: optional(fields<FindOneAndDeleteOptions<Doc>>(projected)),
+      options: optional(objectWithFields<FindOneAndDeleteOptions<Doc>>(projected)),
     }),
   ),
   searchVectors: onBucket(
     "vector slow",
     "read",
-  )(takesArguments({ field: text, vector, options: optional(vectorOptions) })),
+  )(defineCallSignature({ field: text, vector, options: optional(vectorOptions) })),
   createIndex: onBucket(
     "index|create slow",
     "write",
-  )(takesArguments({ key: document, options: optional(indexOptions) })),
+  )(defineCallSignature({ key: document, options: optional(indexOptions) })),
   listIndexes: onBucket("index|list slow observe", "read")(),
-  dropIndex: onBucket("index|drop slow", "write")(takesArguments({ index })),
+  dropIndex: onBucket("index|drop slow", "write")(defineCallSignature({ index })),
   drop: needing(purge, () => ({ includes: [remove.rule] })),
 };
 
 const overNetwork = {
   ...inTransactions,
-  find: returnsSynchronously(inTransactions.find),
-  aggregate: returnsSynchronously(aggregate),
+  find: withSynchronousResult(inTransactions.find),
+  aggregate: withSynchronousResult(aggregate),
 };
 
 /** All document operations: the library's, followed by those that only protocols use. */
@@ -354,19 +363,22 @@ export const documentOperations = {
   },
 } as const satisfies Readonly<Record<string, Operation>>;
 
-export const checkedBucket = withArgumentChecks<BucketApi>("bucket()", { ...overNetwork, watch });
-export const checkedBucketScope = withArgumentChecks<BucketScope>(
+export const withBucketArgumentChecks = withArgumentChecks<BucketApi>("bucket()", {
+  ...overNetwork,
+  watch,
+});
+export const withBucketScopeArgumentChecks = withArgumentChecks<BucketScope>(
   "tx.bucket()",
   inTransactions,
   "values",
 );
-export const checkedRemoteBucket = withArgumentChecks<Omit<BucketApi, "watch">>(
+export const withAsyncBucketArgumentChecks = withArgumentChecks<Omit<BucketApi, "watch">>(
   "tx.bucket()",
   overNetwork,
 );
 
 /** A bucket name must not be empty, because aggregations use "" to mean no bucket. */
-export const bucketName = nonEmptyText;
+export const bucketNameShape = nonEmptyText;
 
 type EncodedCall = Omit<BucketCall<BucketCallName | BucketCursorCall["operation"]>, "bucket">;
 

@@ -25,9 +25,9 @@ import type { BlockedKeysQuery } from "../events/key-order-api.ts";
 import type { BatchChildrenQuery, BatchInput, ResultOptions } from "../events/results-api.ts";
 import type { RetentionOptions } from "../events/retention-api.ts";
 import {
-  fields,
+  objectWithFields,
   flag,
-  func,
+  functionShape,
   int32,
   integer,
   listOf,
@@ -38,16 +38,16 @@ import {
   nonNegativeInt32,
   positiveInt32,
   recordOf,
-  signal,
+  abortSignalShape,
   nonEmptyText,
   text,
   textOrNumber,
-  value,
+  storableValue,
 } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 
 /** Accepts an event that a consumer is processing, or the id of its delivery. */
-export const delivery: Shape = {
+export const deliveryOrId: Shape = {
   expected: "an event of a subscription, or its deliveryId",
   accepts: (given) => {
     if (typeof given !== "object" || given === null) return typeof given === "string";
@@ -85,7 +85,7 @@ export const replaceOptions = {
   keepTime: optional(flag),
 };
 
-export const publishOptions = fields<PublishOptions>({
+export const publishOptions = objectWithFields<PublishOptions>({
   allowDuplicate: optional(flag),
   ...replaceOptions,
 });
@@ -96,30 +96,30 @@ const subscribed = {
   partition: optional(nonNegativeInt32),
   from: optional(start),
 };
-export const subscribeOptions = fields<SubscribeOptions>({
+export const subscribeOptions = objectWithFields<SubscribeOptions>({
   ...subscribed,
   replay: optional(flag),
   credits: optional(positiveInt32),
   subscriptionId: optional(text),
 });
-export const workOptions = fields<WorkOptions>({
+export const workOptions = objectWithFields<WorkOptions>({
   ...subscribed,
   // Reject an empty name, which would select a private group, whose failed events are lost.
   group: optional(nonEmptyText),
   concurrency: optional(number),
   timeoutMs: optional(number),
-  onFailure: optional(func),
+  onFailure: optional(functionShape),
   storeResults: optional(flag),
 });
 
 const meta = recordOf(textOrNumber);
-export const selector = fields<EventSelector>({
+export const eventSelectorShape = objectWithFields<EventSelector>({
   topic: text,
   ids: optional(listOf(text)),
   prefix: optional(text),
   meta: optional(meta),
 });
-export const deadLetterSelector = fields<DeadLetterSelector>({
+export const deadLetterSelector = objectWithFields<DeadLetterSelector>({
   topic: text,
   group: optional(text),
   ids: optional(listOf(text)),
@@ -134,12 +134,12 @@ const ruleFields = {
   startAt: optional(integer),
   endAt: optional(integer),
 };
-export const schedule = fields<ScheduleInput>(
+export const scheduleInputShape = objectWithFields<ScheduleInput>(
   {
     topic: text,
     name: text,
     ...ruleFields,
-    payload: value,
+    payload: storableValue,
     meta: optional(meta),
     jitterMs: optional(integer),
     missed: optional(text),
@@ -164,7 +164,7 @@ const otherFields: readonly (keyof ScheduleInput)[] = [
  * These read-only fields are ignored, so that a program can modify a TopicInfo and pass it back.
  */
 const ofTopics: readonly (keyof TopicInfo)[] = ["topic", "createdAt", "paused", "pending"];
-export const topicSettings = fields<TopicSettings>(
+export const topicSettings = objectWithFields<TopicSettings>(
   {
     partitions: optional(positiveInt32),
     retentionMs: optional(integer),
@@ -179,42 +179,50 @@ export const topicSettings = fields<TopicSettings>(
 
 const limits = {
   concurrency: optional(number),
-  rate: optional(fields<RateLimit>({ events: number, perMs: number })),
+  rate: optional(objectWithFields<RateLimit>({ events: number, perMs: number })),
 };
-const keyLimits = fields<NonNullable<GroupLimits["perKey"]>>({
+const keyLimits = objectWithFields<NonNullable<GroupLimits["perKey"]>>({
   tag: text,
   ...limits,
   ordered: optional(flag),
   onDead: optional(oneOf(["block", "continue"])),
 });
-export const groupLimits = fields<GroupLimits>({
+export const groupLimits = objectWithFields<GroupLimits>({
   ...limits,
   perKey: optional(keyLimits),
 });
 
-export const blockedKeysQuery = fields<BlockedKeysQuery>({
+export const blockedKeysQuery = objectWithFields<BlockedKeysQuery>({
   topic: text,
   group: text,
   limit: page.limit,
   after: page.after,
 });
 
-export const seekTarget = fields<Parameters<EventsApi["seekGroup"]>[2]>({
+export const seekTarget = objectWithFields<Parameters<EventsApi["seekGroup"]>[2]>({
   partition: optional(nonNegativeInt32),
   position,
 });
 
-export const previewedSchedule = fields<Rule>(ruleFields, [...otherFields, ...ofSchedules]);
-export const previewOptions = fields<NonNullable<Parameters<EventsApi["previewSchedule"]>[1]>>({
+export const schedulePreviewInput = objectWithFields<Rule>(ruleFields, [
+  ...otherFields,
+  ...ofSchedules,
+]);
+export const previewOptions = objectWithFields<
+  NonNullable<Parameters<EventsApi["previewSchedule"]>[1]>
+>({
   count: optional(positiveInt32),
   from: optional(integer),
 });
 
 const times = { from: optional(integer), to: optional(integer) };
-export const pendingQuery = fields<PendingQuery>({ ...page, ...times });
-export const deadLetterQuery = fields<DeadLetterQuery>({ ...page, group: optional(text) });
+export const pendingQuery = objectWithFields<PendingQuery>({ ...page, ...times });
+export const deadLetterQuery = objectWithFields<DeadLetterQuery>({
+  ...page,
+  group: optional(text),
+});
 
-export const replayOptions = fields<ReplayOptions>({
+export const replayOptions = objectWithFields<ReplayOptions>({
   topic: text,
   partition: optional(nonNegativeInt32),
   ...times,
@@ -223,7 +231,7 @@ export const replayOptions = fields<ReplayOptions>({
   speed: optional(number),
 });
 
-export const retentionOptions = fields<RetentionOptions>({
+export const retentionOptions = objectWithFields<RetentionOptions>({
   topic: optional(text),
   partition: optional(nonNegativeInt32),
   maxAgeMs: optional(number),
@@ -231,10 +239,10 @@ export const retentionOptions = fields<RetentionOptions>({
   minOffset: optional(number),
 });
 
-export const resultOptions = fields<ResultOptions>({
+export const resultOptions = objectWithFields<ResultOptions>({
   waitMs: optional(number),
   knownUpdates: optional(integer),
-  signal: optional(signal),
+  signal: optional(abortSignalShape),
 });
 
 export const retryPolicy: Shape = {
@@ -243,21 +251,21 @@ export const retryPolicy: Shape = {
   refusal: findRetryPolicyError,
 };
 
-export const failurePolicy = fields<FailurePolicy>({
+export const failurePolicy = objectWithFields<FailurePolicy>({
   retry: optional(retryPolicy),
   deadLetterTopic: optional(nonEmptyText),
 });
 
-export const onBatchFailure = optional(oneOf(["continue", "cancel-rest"]));
+export const batchFailureMode = optional(oneOf(["continue", "cancel-rest"]));
 
-export const batch = fields<BatchInput>({
+export const batchInput = objectWithFields<BatchInput>({
   id: text,
   children: eventList,
   join: object,
-  onFailure: onBatchFailure,
+  onFailure: batchFailureMode,
 });
 
-export const batchChildrenQuery = fields<BatchChildrenQuery>({
+export const batchChildrenQuery = objectWithFields<BatchChildrenQuery>({
   id: text,
   limit: page.limit,
   after: page.after,

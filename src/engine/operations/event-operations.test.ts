@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUserState } from "../auth/access.ts";
-import { eventOperation, eventOperationsByAclName } from "./event-operations.ts";
+import { UserPermissions, newUserState } from "../auth/access.ts";
+import { eventOperationByName, eventOperationsByAclName } from "./event-operations.ts";
 import { applyRule } from "../auth/rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
@@ -9,9 +9,12 @@ const names = { isCommand: () => true, isCategory: () => true };
 /** Whether the rules allow the operations, by their names. */
 function allowed(rules: string, operations: string): string {
   const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), newUserState);
-  const access = new Access({ ...state, keys: [{ pattern: "*", read: true, write: true }] });
+  const access = new UserPermissions({
+    ...state,
+    keys: [{ pattern: "*", read: true, write: true }],
+  });
   const found = operations.split(" ").filter((name) => {
-    const { command, categories, rules: more } = eventOperation(name).rule;
+    const { command, categories, rules: more } = eventOperationByName(name).rule;
     const request = { command, categories, ...(more === undefined ? {} : { rules: more }) };
     const nothing = { keys: [], reads: true, writes: true, channels: [], arePatterns: false };
     return access.denial({ ...request, ...nothing, namespaces: [] }) === undefined;
@@ -52,11 +55,11 @@ test("eventOperations: schedules and groups need no @admin, but deleting topics 
 
 test("eventOperations: every command named in a denial can be granted", () => {
   for (const name of `${ordinary} ${dangerous} ${looking} previewSchedule`.split(" ")) {
-    const { command } = eventOperation(name).rule;
+    const { command } = eventOperationByName(name).rule;
     assert.ok(eventOperationsByAclName.has(command), command);
     assert.equal(allowed(`+${command}`, name), name);
   }
-  assert.equal(eventOperation("toString").rule.categories.includes("admin"), true);
+  assert.equal(eventOperationByName("toString").rule.categories.includes("admin"), true);
 });
 
 test("eventOperations: +event.ack also allows nack, postpone and extend, unless denied", () => {
@@ -67,7 +70,7 @@ test("eventOperations: +event.ack also allows nack, postpone and extend, unless 
     ["+@all -event.ack", "nack postpone extend"],
   ];
   const ruleOf = (name: string, args: readonly unknown[]) => {
-    return eventOperation(name).needs(args, { namespace: "global" })[0] ?? assert.fail(name);
+    return eventOperationByName(name).needs(args, { namespace: "global" })[0] ?? assert.fail(name);
   };
   const calls = {
     ack: ruleOf("settleEncoded", ["id", { ok: true }]),
@@ -79,7 +82,7 @@ test("eventOperations: +event.ack also allows nack, postpone and extend, unless 
     const state = rules
       .split(" ")
       .reduce((each, rule) => applyRule(each, rule, names), newUserState);
-    const access = new Access(state);
+    const access = new UserPermissions(state);
     const nothing = { keys: [], reads: true, writes: true, channels: [], arePatterns: false };
     const found = Object.entries(calls).filter(([, request]) => {
       return access.denial({ ...request, ...nothing, namespaces: [] }) === undefined;

@@ -2,11 +2,11 @@
 import type { RequestedCommand } from "../auth/access-request.ts";
 import {
   anyValue,
-  func,
+  functionShape,
   int32,
   integer,
   number,
-  flagOrBit,
+  booleanOrBit,
   optional,
   text,
 } from "../common/shape.ts";
@@ -17,13 +17,13 @@ import type { EventsScope } from "../events/events-scope-api.ts";
 import { nackOptionsShape } from "../events/nack-options.ts";
 import { hasReplaceOption } from "../events/publish-options.ts";
 import { countWithNoun, eventsAuditEntry, formatAuditFields } from "./audit-texts.ts";
-import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
+import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
 import type { CallSignatures } from "./check-calls.ts";
 import * as shapes from "./event-arguments.ts";
 import {
   defineDeliveryOperation,
-  typedAudit,
-  topicsOfEncoded,
+  defineAuditCallback,
+  topicsOfEncodedEvents,
   topicsOfEvents,
   topicAtArgument,
   noTopics,
@@ -65,15 +65,15 @@ const seek = maintenanceRule("seekgroup");
 const subscribe = { ...parseCommandRule("event.subscribe event slow"), ...consumePermissions };
 
 const publishOptions = optional(shapes.publishOptions);
-const published = takesArguments({ event: anyValue, options: publishOptions });
-const ofSelector = takesArguments({ selector: shapes.selector });
-const moved = takesArguments({ selector: shapes.selector, at: integer });
-const ofSomeTopic = takesArguments({ topic: optional(text) });
-const ofEvent = takesArguments({ topic: text, id: text });
+const published = defineCallSignature({ event: anyValue, options: publishOptions });
+const ofSelector = defineCallSignature({ selector: shapes.eventSelectorShape });
+const moved = defineCallSignature({ selector: shapes.eventSelectorShape, at: integer });
+const ofSomeTopic = defineCallSignature({ topic: optional(text) });
+const ofEvent = defineCallSignature({ topic: text, id: text });
 const ofSchedule = { topic: text, name: text };
 const ofGroup = { group: text, topic: text };
-const ofDeadLetters = takesArguments({ selector: shapes.deadLetterSelector });
-const ofReplay = returnsSynchronously(takesArguments({ options: shapes.replayOptions }));
+const ofDeadLetters = defineCallSignature({ selector: shapes.deadLetterSelector });
+const ofReplay = withSynchronousResult(defineCallSignature({ options: shapes.replayOptions }));
 
 const custom = { at: "custom" } as const;
 const meta = { at: "meta" } as const;
@@ -101,16 +101,18 @@ const events = {
   publish: defineEventOperation(publish, topicOfRequest, publishing),
   publishBatch: defineEventOperation(publish, topicsOfEvents, {
     ...publishing,
-    takes: takesArguments({ events: shapes.eventList, options: publishOptions }),
+    takes: defineCallSignature({ events: shapes.eventList, options: publishOptions }),
   }),
   subscribe: defineEventOperation(subscribe, topicOfRequest, {
     ...meta,
-    takes: returnsSynchronously(takesArguments({ options: shapes.subscribeOptions })),
+    takes: withSynchronousResult(defineCallSignature({ options: shapes.subscribeOptions })),
     includes: seeking,
   }),
   work: defineEventOperation(subscribe, topicOfRequest, {
     ...meta,
-    takes: returnsSynchronously(takesArguments({ options: shapes.workOptions, handler: func })),
+    takes: withSynchronousResult(
+      defineCallSignature({ options: shapes.workOptions, handler: functionShape }),
+    ),
     includes: seeking,
   }),
   replay: defineEventOperation(replay, topicOfRequest, { ...custom, takes: ofReplay }),
@@ -118,7 +120,7 @@ const events = {
   cancelEvents: defineEventOperation(cancel, topicOfRequest, {
     ...atTopic,
     takes: ofSelector,
-    audit: typedAudit<"cancelEvents">(([selector], { changed }, actor) => {
+    audit: defineAuditCallback<"cancelEvents">(([selector], { changed }, actor) => {
       return eventsAuditEntry({ selector, count: changed }, actor);
     }),
   }),
@@ -126,7 +128,7 @@ const events = {
   rescheduleEvents: defineEventOperation(reschedule, topicOfRequest, {
     ...atTopic,
     takes: moved,
-    audit: typedAudit<"rescheduleEvents">(([selector, at], { changed }, actor) => {
+    audit: defineAuditCallback<"rescheduleEvents">(([selector, at], { changed }, actor) => {
       return eventsAuditEntry({ selector, count: changed, at }, actor);
     }),
   }),
@@ -140,7 +142,7 @@ const events = {
   }),
   listPending: defineEventOperation(readRule("event.pending"), topicOfRequest, {
     ...atTopic,
-    takes: takesArguments({ query: shapes.pendingQuery }),
+    takes: defineCallSignature({ query: shapes.pendingQuery }),
   }),
 };
 
@@ -154,41 +156,45 @@ const results = {
     topicAtArgument(0),
     {
       ...custom,
-      takes: takesArguments({ topic: text, id: text, options: optional(shapes.resultOptions) }),
+      takes: defineCallSignature({
+        topic: text,
+        id: text,
+        options: optional(shapes.resultOptions),
+      }),
     },
   ),
   reportProgress: {
     ...defineDeliveryOperation(settleRule("event.progress")),
-    ...takesArguments({ deliveryId: text, progress: text }),
+    ...defineCallSignature({ deliveryId: text, progress: text }),
     isUnlimited: false,
   },
   // This operation is not audited, because every worker sets the policy when it starts.
   setFailurePolicy: defineEventOperation(maintenanceRule("setfailurepolicy"), policyTopics, {
     ...custom,
     merge: "first",
-    takes: takesArguments({ topic: text, policy: shapes.failurePolicy }),
+    takes: defineCallSignature({ topic: text, policy: shapes.failurePolicy }),
     includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
   getBatch: defineEventOperation(readRule("getbatch"), noTopics, {
     ...custom,
-    takes: takesArguments({ id: text }),
+    takes: defineCallSignature({ id: text }),
   }),
   listBatchChildren: defineEventOperation(readRule("listbatchchildren"), noTopics, {
     ...custom,
-    takes: takesArguments({ query: shapes.batchChildrenQuery }),
+    takes: defineCallSignature({ query: shapes.batchChildrenQuery }),
   }),
 };
 
 const deadLetters = {
   listDeadLetters: defineEventOperation(readRule("listdeadletters"), topicOfRequest, {
     ...atTopic,
-    takes: takesArguments({ query: shapes.deadLetterQuery }),
+    takes: defineCallSignature({ query: shapes.deadLetterQuery }),
   }),
   redriveDeadLetters: defineEventOperation(maintenanceRule("redrivedeadletters"), topicOfRequest, {
     takes: ofDeadLetters,
     at: "topic",
     merge: "sum",
-    audit: typedAudit<"redriveDeadLetters">(([{ topic, group, ids }], count) => {
+    audit: defineAuditCallback<"redriveDeadLetters">(([{ topic, group, ids }], count) => {
       const detail = countWithNoun(count, "dead letter");
       return count > 0 && { operation: "delivered dead letters again", topic, group, ids, detail };
     }),
@@ -197,7 +203,7 @@ const deadLetters = {
     takes: ofDeadLetters,
     at: "topic",
     merge: "sum",
-    audit: typedAudit<"purgeDeadLetters">(([{ topic, group, ids }], count) => {
+    audit: defineAuditCallback<"purgeDeadLetters">(([{ topic, group, ids }], count) => {
       const detail = countWithNoun(count, "dead letter");
       return count > 0 && { operation: "purged dead letters", topic, group, ids, detail };
     }),
@@ -208,9 +214,9 @@ const schedules = {
   schedule: defineEventOperation(maintenanceRule("schedule"), topicOfRequest, {
     ...ofSchedules,
     ...custom,
-    takes: takesArguments({ schedule: shapes.schedule }),
+    takes: defineCallSignature({ schedule: shapes.scheduleInputShape }),
     includes: () => [publish],
-    audit: typedAudit<"schedule">(([{ topic, name, cron }]) => {
+    audit: defineAuditCallback<"schedule">(([{ topic, name, cron }]) => {
       return { operation: "set the schedule", topic, detail: `${name}: ${cron}` };
     }),
   }),
@@ -221,30 +227,30 @@ const schedules = {
   }),
   pauseSchedule: defineEventOperation(maintenanceRule("pauseschedule"), topicAtArgument(0), {
     ...ofSchedules,
-    takes: takesArguments({ ...ofSchedule, paused: flagOrBit }),
-    audit: typedAudit<"pauseSchedule">(([topic, name, isPaused]) => {
+    takes: defineCallSignature({ ...ofSchedule, paused: booleanOrBit }),
+    audit: defineAuditCallback<"pauseSchedule">(([topic, name, isPaused]) => {
       return { operation: `${verb(isPaused)} the schedule`, topic, detail: name };
     }),
   }),
   runSchedule: defineEventOperation(maintenanceRule("runschedule"), topicAtArgument(0), {
     ...ofSchedules,
-    takes: takesArguments(ofSchedule),
+    takes: defineCallSignature(ofSchedule),
     includes: () => [publish],
-    audit: typedAudit<"runSchedule">(([topic, name], { id }) => {
+    audit: defineAuditCallback<"runSchedule">(([topic, name], { id }) => {
       return { operation: "ran the schedule", topic, ids: [id], detail: name };
     }),
   }),
   deleteSchedule: defineEventOperation(maintenanceRule("deleteschedule"), topicAtArgument(0), {
     ...ofSchedules,
-    takes: takesArguments(ofSchedule),
-    audit: typedAudit<"deleteSchedule">(([topic, name], isDone) => {
+    takes: defineCallSignature(ofSchedule),
+    audit: defineAuditCallback<"deleteSchedule">(([topic, name], isDone) => {
       return isDone && { operation: "deleted the schedule", topic, detail: name };
     }),
   }),
   previewSchedule: defineEventOperation(readRule("previewschedule"), noTopics, {
     ...meta,
-    takes: takesArguments({
-      schedule: shapes.previewedSchedule,
+    takes: defineCallSignature({
+      schedule: shapes.schedulePreviewInput,
       options: optional(shapes.previewOptions),
     }),
   }),
@@ -252,31 +258,31 @@ const schedules = {
 
 const topics = {
   configureTopic: defineEventOperation(adminRule("configuretopic"), topicAtArgument(0), {
-    takes: takesArguments({ topic: text, settings: shapes.topicSettings }),
+    takes: defineCallSignature({ topic: text, settings: shapes.topicSettings }),
     at: "custom",
     merge: "topic",
-    audit: typedAudit<"configureTopic">(([topic, settings]) => {
+    audit: defineAuditCallback<"configureTopic">(([topic, settings]) => {
       return { operation: "configured the topic", topic, detail: formatAuditFields(settings) };
     }),
   }),
   pauseTopic: defineEventOperation(adminRule("pausetopic"), topicAtArgument(0), {
-    takes: takesArguments({ topic: text, paused: flagOrBit }),
+    takes: defineCallSignature({ topic: text, paused: booleanOrBit }),
     at: "topic",
     merge: "topic",
-    audit: typedAudit<"pauseTopic">(([topic, isPaused]) => {
+    audit: defineAuditCallback<"pauseTopic">(([topic, isPaused]) => {
       return { operation: `${verb(isPaused)} the topic`, topic };
     }),
   }),
   deleteTopic: defineEventOperation(adminRule("deletetopic"), topicAtArgument(0), {
     ...custom,
-    takes: takesArguments({ topic: text }),
-    audit: typedAudit<"deleteTopic">(([topic], isDone) => {
+    takes: defineCallSignature({ topic: text }),
+    audit: defineAuditCallback<"deleteTopic">(([topic], isDone) => {
       return isDone && { operation: "deleted the topic", topic };
     }),
   }),
   listTopics: defineEventOperation(readRule("listtopics"), noTopics, {
     ...custom,
-    takes: takesArguments(),
+    takes: defineCallSignature(),
   }),
   listPartitions: defineEventOperation(readRule("listpartitions"), topicAtArgument(0), {
     ...custom,
@@ -284,13 +290,13 @@ const topics = {
   }),
   schedulerStatus: defineEventOperation(readRule("schedulerstatus"), noTopics, {
     ...custom,
-    takes: takesArguments({ partition: optional(int32) }),
+    takes: defineCallSignature({ partition: optional(int32) }),
   }),
   runRetention: defineEventOperation(adminRule("runretention"), topicOfRequest, {
     ...custom,
-    takes: takesArguments({ options: optional(shapes.retentionOptions) }),
+    takes: defineCallSignature({ options: optional(shapes.retentionOptions) }),
     isForAll: true,
-    audit: typedAudit<"runRetention">(([{ topic } = {}], { eventsRemoved }) => {
+    audit: defineAuditCallback<"runRetention">(([{ topic } = {}], { eventsRemoved }) => {
       const detail = countWithNoun(eventsRemoved, "event");
       return eventsRemoved > 0 && { operation: "removed old events", topic, detail };
     }),
@@ -300,11 +306,11 @@ const topics = {
 const groups = {
   createGroup: defineEventOperation(maintenanceRule("creategroup"), topicAtArgument(1), {
     ...atTopic,
-    takes: takesArguments(ofGroup),
+    takes: defineCallSignature(ofGroup),
   }),
   getGroup: defineEventOperation(readRule("getgroup"), noTopics, {
     ...custom,
-    takes: takesArguments({ group: text }),
+    takes: defineCallSignature({ group: text }),
   }),
   listGroups: defineEventOperation(readRule("listgroups"), topicAtArgument(0), {
     ...custom,
@@ -312,35 +318,35 @@ const groups = {
   }),
   deleteGroup: defineEventOperation(maintenanceRule("deletegroup"), topicAtArgument(1), {
     ...atTopic,
-    takes: takesArguments(ofGroup),
-    audit: typedAudit<"deleteGroup">(([group, topic], isDone) => {
+    takes: defineCallSignature(ofGroup),
+    audit: defineAuditCallback<"deleteGroup">(([group, topic], isDone) => {
       return isDone && { operation: "deleted the group", topic, group };
     }),
   }),
   pauseGroup: defineEventOperation(maintenanceRule("pausegroup"), topicAtArgument(1), {
-    takes: takesArguments({ ...ofGroup, paused: flagOrBit }),
+    takes: defineCallSignature({ ...ofGroup, paused: booleanOrBit }),
     at: "topic",
     merge: "group",
-    audit: typedAudit<"pauseGroup">(([group, topic, isPaused]) => {
+    audit: defineAuditCallback<"pauseGroup">(([group, topic, isPaused]) => {
       return { operation: `${verb(isPaused)} the group`, topic, group };
     }),
   }),
   limitGroup: defineEventOperation(maintenanceRule("limitgroup"), topicAtArgument(1), {
-    takes: takesArguments({ ...ofGroup, limits: shapes.groupLimits }),
+    takes: defineCallSignature({ ...ofGroup, limits: shapes.groupLimits }),
     at: "custom",
     merge: "group",
-    audit: typedAudit<"limitGroup">(([group, topic, limits]) => {
+    audit: defineAuditCallback<"limitGroup">(([group, topic, limits]) => {
       return { operation: "limited the group", topic, group, detail: formatAuditFields(limits) };
     }),
   }),
   listBlockedKeys: defineEventOperation(readRule("listblockedkeys"), topicOfRequest, {
     ...atTopic,
-    takes: takesArguments({ query: shapes.blockedKeysQuery }),
+    takes: defineCallSignature({ query: shapes.blockedKeysQuery }),
   }),
   seekGroup: defineEventOperation(seek, topicAtArgument(1), {
     ...atTopic,
-    takes: takesArguments({ ...ofGroup, to: shapes.seekTarget }),
-    audit: typedAudit<"seekGroup">(([group, topic, to]) => {
+    takes: defineCallSignature({ ...ofGroup, to: shapes.seekTarget }),
+    audit: defineAuditCallback<"seekGroup">(([group, topic, to]) => {
       return {
         operation: "moved the position of the group",
         topic,
@@ -364,14 +370,15 @@ export const libraryEventOperations = {
 /**
  * The operations with plain-data arguments and results, which need just one request and response.
  */
-export const plainEventOperations: Readonly<Record<string, EventOperation>> = Object.fromEntries(
-  Object.entries(libraryEventOperations).filter(([, { isAtOnce, rule }]) => {
-    return !isAtOnce && rule !== publish;
-  }),
-);
+export const plainDataEventOperations: Readonly<Record<string, EventOperation>> =
+  Object.fromEntries(
+    Object.entries(libraryEventOperations).filter(([, { isAtOnce, rule }]) => {
+      return !isAtOnce && rule !== publish;
+    }),
+  );
 
 /** The defaults for encoded operations, whose arguments the protocols validate while decoding. */
-const raw: EventOperationSpec = { ...custom, takes: takesArguments() };
+const raw: EventOperationSpec = { ...custom, takes: defineCallSignature() };
 const take = { ...parseCommandRule("event.take event blocking slow"), ...consumePermissions };
 
 /** The operations that acknowledge, reject, postpone or extend a delivery. */
@@ -392,15 +399,15 @@ function operationOfOutcome(outcome: unknown): EventOperation {
 /** All event operations, including those that protocols call with encoded events. */
 export const eventOperations = {
   ...libraryEventOperations,
-  publishEncoded: defineEventOperation(publish, topicsOfEncoded(false), publishing),
-  publishBatchEncoded: defineEventOperation(publish, topicsOfEncoded(true), {
+  publishEncoded: defineEventOperation(publish, topicsOfEncodedEvents(false), publishing),
+  publishBatchEncoded: defineEventOperation(publish, topicsOfEncodedEvents(true), {
     ...raw,
     includes: () => (lastScannedEvents.replace ? [cancel] : []),
   }),
   subscribeEncoded: defineEventOperation(subscribe, topicOfRequest, { ...raw, includes: seeking }),
   takeEncoded: defineEventOperation(take, topicOfRequest, {
     ...raw,
-    takes: returnsSynchronously(takesArguments()),
+    takes: withSynchronousResult(defineCallSignature()),
   }),
   replayEncoded: defineEventOperation(replay, topicOfRequest, { ...raw, takes: ofReplay }),
   settleEncoded: {
@@ -416,7 +423,7 @@ export type EventOperationName = Exclude<
 >;
 
 /** Returns the operation with this name. A name missing from the table requires @admin. */
-export function eventOperation(name: string): EventOperation {
+export function eventOperationByName(name: string): EventOperation {
   if (Object.hasOwn(eventOperations, name)) return eventOperations[name as EventOperationName];
   return defineEventOperation(adminRule(name), noTopics, raw);
 }
@@ -428,7 +435,10 @@ export const eventOperationsByAclName: ReadonlyMap<string, EventOperation> = new
     .map((operation) => [operation.rule.command, operation]),
 );
 
-export const checkedEvents = withArgumentChecks<EventsApi>("events", libraryEventOperations);
+export const withEventsArgumentChecks = withArgumentChecks<EventsApi>(
+  "events",
+  libraryEventOperations,
+);
 
 /**
  * The event signatures in an async transaction. Methods that return counts are omitted, because the
@@ -438,16 +448,16 @@ export const remoteEventScopeSignatures: CallSignatures<
   Omit<EventsScope, "cancelEvents" | "rescheduleEvents">
 > = {
   publish: published,
-  startBatch: takesArguments({ batch: shapes.batch }),
+  startBatch: defineCallSignature({ batch: shapes.batchInput }),
   cancel: ofSelector,
   reschedule: moved,
-  ack: takesArguments({ delivery: shapes.delivery, options: anyValue }),
-  nack: takesArguments({
-    delivery: shapes.delivery,
+  ack: defineCallSignature({ delivery: shapes.deliveryOrId, options: anyValue }),
+  nack: defineCallSignature({
+    delivery: shapes.deliveryOrId,
     error: optional(anyValue),
     options: optional(nackOptionsShape),
   }),
-  postpone: takesArguments({ delivery: shapes.delivery, delayMs: number }),
+  postpone: defineCallSignature({ delivery: shapes.deliveryOrId, delayMs: number }),
 };
 
 export const eventScopeSignatures: CallSignatures<EventsScope> = {

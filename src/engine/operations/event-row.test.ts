@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
-import { takesArguments } from "./check-calls.ts";
+import { defineCallSignature } from "./check-calls.ts";
 import {
   defineDeliveryOperation,
-  topicsOfEncoded,
+  topicsOfEncodedEvents,
   topicAtArgument,
   defineEventOperation,
 } from "./event-row.ts";
@@ -14,7 +14,7 @@ const rule = parseCommandRule("x write event");
 
 test("defineEventOperation() needs its topic, or all topics if it changes them all", () => {
   const { needs } = defineEventOperation(rule, topicAtArgument(0), {
-    takes: takesArguments(),
+    takes: defineCallSignature(),
     at: "meta",
     isForAll: true,
   });
@@ -39,10 +39,13 @@ test("defineDeliveryOperation() needs the topic and the namespace of the deliver
   assert.deepEqual(request.namespaces, ["n", "other"]);
 });
 
-test("topicsOfEncoded() finds each topic of a batch once", () => {
+test("topicsOfEncodedEvents() finds each topic of a batch once", () => {
   const event = (topic: string): Buffer => {
     const fields = [encodeBytesField(1, "id"), encodeVarintField(2, 1), encodeBytesField(3, "x")];
     return encodeBytesField(1, Buffer.concat([...fields, encodeBytesField(4, topic)]));
   };
-  assert.deepEqual(topicsOfEncoded(true)([Buffer.concat(["a", "b", "a"].map(event))]), ["a", "b"]);
+  assert.deepEqual(topicsOfEncodedEvents(true)([Buffer.concat(["a", "b", "a"].map(event))]), [
+    "a",
+    "b",
+  ]);
 });

@@ -7,7 +7,7 @@ import { isBytes } from "../../base/any-realm.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import type { Actor, AuditEntry } from "../auth/audit-log.ts";
+import type { AuditActor, AuditEntry } from "../auth/audit-log.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { CallSignature } from "./check-calls.ts";
 import { fieldOf, namespaceAccessRequest } from "./operation.ts";
@@ -89,11 +89,11 @@ export function defineDeliveryOperation(rule: RequestedCommand): EventOperation 
 }
 
 /** Gives an audit callback the argument and result types of the named operation. */
-export function typedAudit<Name extends keyof EventsApi>(
+export function defineAuditCallback<Name extends keyof EventsApi>(
   entryOf: (
     args: Parameters<EventsApi[Name]>,
     result: Awaited<ReturnType<EventsApi[Name]>>,
-    actor: Actor,
+    actor: AuditActor,
   ) => AuditEntry | false,
 ): Operation["audit"] {
   // The cast is safe because the callback runs only after the operation has accepted these
@@ -120,9 +120,9 @@ export const topicsOfEvents: TopicExtractor = ([events]) => {
   return Array.isArray(events) ? events.flatMap((each: unknown) => topicOfRequest([each])) : [];
 };
 
-/** The events that topicsOfEncoded() scanned most recently. */
+/** The events that topicsOfEncodedEvents() scanned most recently. */
 export const lastScannedEvents = new EventList();
-export const topicsOfEncoded = (isBatch: boolean): TopicExtractor => {
+export const topicsOfEncodedEvents = (isBatch: boolean): TopicExtractor => {
   return ([bytes]) => {
     if (!isBytes(bytes)) return [];
     if (isBatch) lastScannedEvents.scanBatch(bytes);

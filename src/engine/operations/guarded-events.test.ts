@@ -5,7 +5,7 @@ import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import { open } from "../open/open.ts";
 import { authenticateHeader } from "../auth/request-auth.ts";
-import { guardedEvents } from "./guarded-events.ts";
+import { withEventPermissionChecks } from "./guarded-events.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 const denied = { code: "PERMISSION_DENIED" };
@@ -38,12 +38,12 @@ function encoded(topic: string): Buffer {
   return Buffer.concat([id, at, encodeBytesField(3, "x"), encodeBytesField(4, topic)]);
 }
 
-test("guardedEvents: topics are keys, operations are commands, at each call", async () => {
+test("withEventPermissionChecks: topics are keys, operations are commands, at each call", async () => {
   const db = await open(":memory:");
   await db.users.change("ann", ["on", "nopass", "~mail*", "+event.publish", "+@read"], names);
   const account = db.users.find("ann");
   assert.ok(account !== undefined);
-  const events = guardedEvents(db.events, { account, namespace: "global" });
+  const events = withEventPermissionChecks(db.events, { account, namespace: "global" });
   const event = { topic: "mail", id: "1", at: 1, payload: "x" };
   await events.publish(event);
   await assert.rejects(events.publish({ ...event, topic: "other" }), denied);
@@ -58,7 +58,7 @@ test("guardedEvents: topics are keys, operations are commands, at each call", as
   assert.throws(() => events.subscribe({ topic: "mail" }), denied);
   await assert.rejects(events.deleteTopic("mail"), denied);
   await assert.rejects(events.settleEncoded("d", { ok: true }), denied);
-  const elsewhere = guardedEvents(db.events, { account, namespace: "shop" });
+  const elsewhere = withEventPermissionChecks(db.events, { account, namespace: "shop" });
   await assert.rejects(elsewhere.publish(event), denied);
   await db.users.change("ann", ["+@all"], names);
   assert.equal(await events.deleteTopic("mail"), true);
@@ -78,10 +78,13 @@ async function eventsOfAnn(t: TestContext, rules: string) {
   await engine.users.change("ann", ["on", "nopass", ...rules.split(" ")], names);
   const account = engine.users.find("ann");
   assert.ok(account !== undefined);
-  return { engine, events: guardedEvents(engine.events, { account, namespace: "global" }) };
+  return {
+    engine,
+    events: withEventPermissionChecks(engine.events, { account, namespace: "global" }),
+  };
 }
 
-test("guardedEvents: listings and statistics cover only readable topics", async (t) => {
+test("withEventPermissionChecks: listings and statistics cover only readable topics", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "~mail* %W~secret +@all");
   const topicsOf = (items: readonly { readonly topic: string }[]): readonly string[] => {
     return [...new Set(items.map(({ topic }) => topic))];
@@ -109,7 +112,7 @@ test("guardedEvents: listings and statistics cover only readable topics", async 
   assert.equal((await events.subscribeEncoded({ topic: "secre" }, silent)).warning, undefined);
 });
 
-test("guardedEvents: changing all topics requires access to all, unless one is named", async (t) => {
+test("withEventPermissionChecks: changing all topics requires access to all, unless one is named", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "~mail* %R~* +@all");
   await assert.rejects(events.runRetention({ maxAgeMs: 0 }), {
     code: "PERMISSION_DENIED",
@@ -121,7 +124,7 @@ test("guardedEvents: changing all topics requires access to all, unless one is n
   assert.equal((await events.runRetention()).eventsRemoved, 0);
 });
 
-test("guardedEvents: no operation does what was denied by name", async (t) => {
+test("withEventPermissionChecks: no operation does what was denied by name", async (t) => {
   const event = { topic: "mail", id: "later", at: 9e12, payload: "y" };
   const runs = { topic: "mail", name: "new", cron: "0 0 1 1 *", payload: "x" };
   const moved = { topic: "mail", group: "g", replay: true };
@@ -142,7 +145,7 @@ test("guardedEvents: no operation does what was denied by name", async (t) => {
   }
 });
 
-test("guardedEvents: a write-only user does not see a schedule's payload", async (t) => {
+test("withEventPermissionChecks: a write-only user does not see a schedule's payload", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "%W~mail +@all");
   assert.equal((await events.pauseSchedule("mail", "s", true)).payload.length, 0);
   await engine.users.change("ann", ["~mail"], names);
@@ -150,7 +153,7 @@ test("guardedEvents: a write-only user does not see a schedule's payload", async
   assert.equal(Buffer.from(payload).toString(), "hidden");
 });
 
-test("guardedEvents: settling a delivery requires access to its topic", async (t) => {
+test("withEventPermissionChecks: settling a delivery requires access to its topic", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "~mail +@all");
   await engine.namespaces.create("shop.eu");
   const shop = engine.eventsOf("shop.eu");
@@ -176,7 +179,7 @@ test("guardedEvents: settling a delivery requires access to its topic", async (t
   await assert.rejects(events.settleEncoded("unknown", { ok: true }), { code: "NOT_FOUND" });
 });
 
-test("guardedEvents: a selector shows topics only to the operations that it allows", async (t) => {
+test("withEventPermissionChecks: a selector shows topics only to the operations that it allows", async (t) => {
   const { events } = await eventsOfAnn(t, "+@all ~mail %W~secret (+listtopics ~*)");
   assert.deepEqual(
     (await events.listTopics()).map(({ topic }) => topic),
@@ -191,7 +194,7 @@ test("guardedEvents: a selector shows topics only to the operations that it allo
   await assert.rejects(events.runRetention(), denied);
 });
 
-test("guardedEvents: a selector gives nothing that it does not name", async (t) => {
+test("withEventPermissionChecks: a selector gives nothing that it does not name", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "+@all -event.cancel ~mail (+@all ~other)");
   const replacing = (topic: string) => {
     return events.publish({ topic, id: "later", at: 9e12, payload: "y" }, { replace: true });

@@ -8,8 +8,8 @@ import type { EncodedEventsApi } from "../events/encoded-events.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import { eventOperation, eventOperations } from "./event-operations.ts";
-import { refuseAccess } from "../auth/request-auth.ts";
+import { eventOperationByName, eventOperations } from "./event-operations.ts";
+import { throwAccessDenied } from "../auth/request-auth.ts";
 import { authorizeOperation } from "./authorize.ts";
 import type { OperationCaller } from "./authorize.ts";
 import type { OperationArguments, Operation } from "./operation.ts";
@@ -24,7 +24,7 @@ export interface EventsUser extends OperationCaller {
 }
 
 /** Wraps a namespace's events for an account. Every call is checked against the current rules. */
-export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsApi>>(
+export function withEventPermissionChecks<Events extends Partial<EventsApi & EncodedEventsApi>>(
   events: Events,
   user: EventsUser,
 ): Events {
@@ -32,7 +32,7 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
   // Each operation has its own view, because ACL selectors can make different topics visible to it.
   const viewFor = (name: string): Partial<EventsApi & EncodedEventsApi> => {
     return getOrCreate(views, name, () => {
-      const command = name === "countsOfTopics" ? statsCommand : eventOperation(name).rule;
+      const command = name === "countsOfTopics" ? statsCommand : eventOperationByName(name).rule;
       const isShown = (topic: string) =>
         user.account.access.mayShow(toBinaryString(topic), command);
       return events.withTopics?.(isShown) ?? events;
@@ -50,7 +50,7 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
         try {
           authorizeEventCall(caller, String(name), args);
         } catch (error) {
-          if (eventOperation(String(name)).isAtOnce) throw error;
+          if (eventOperationByName(String(name)).isAtOnce) throw error;
           return Promise.reject(error);
         }
         const answer: unknown = Reflect.apply(value, shown, args);
@@ -63,14 +63,18 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
 /** Throws PERMISSION_DENIED unless the user may call this member of the events interface. */
 export function authorizeEventCall(user: EventsUser, name: string, args: OperationArguments): void {
   const { account } = user;
-  const operation = eventOperation(name);
+  const operation = eventOperationByName(name);
   authorizeOperation(user, operation, args);
   // Require permission to see payloads for replayEncoded(), which returns the stored bytes and
   // cannot hide them.
   const [topic] = name === "replayEncoded" ? operation.topics(args) : [];
   if (topic === undefined || maySeePayloads(account.access, name, topic)) return;
   const hint = "it needs +@payloads";
-  refuseAccess(account, { reason: "command", object: operation.rule.command, hint }, "command");
+  throwAccessDenied(
+    account,
+    { reason: "command", object: operation.rule.command, hint },
+    "command",
+  );
 }
 
 /** Returns an operation's access requests for the given topics, which are binary strings. */

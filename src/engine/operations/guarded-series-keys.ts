@@ -13,7 +13,7 @@ export type ApiKeyOperations = Pick<SeriesApiKeys, "create" | "list" | "drop">;
  * Wraps `keys` so that each call throws UNAUTHENTICATED or PERMISSION_DENIED for a
  * non-administrator.
  */
-export function guardedSeriesKeys(
+export function withApiKeyAdminCheck(
   keys: ApiKeyOperations,
   access: Pick<SeriesAccess, "authenticate">,
   { header, client }: { readonly header: string | undefined; readonly client: string },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyOperations, mapOperations } from "./key-operations.ts";
+import { keyOperations, orderedMapOperations } from "./key-operations.ts";
 import type { CallSignature } from "./check-calls.ts";
 
 /** The name of the first argument that the row rejects. */
@@ -25,10 +25,10 @@ const cases: readonly (readonly [
   [keyOperations.increment, ["a", "30"], "by"],
   [keyOperations.hash.set, ["a", { f: 1 }]],
   [keyOperations.hash.set, ["a", new Map([["f", "1"]])], "fields"],
-  [mapOperations.deleteRange, [{ begin: "a" }]],
-  [mapOperations.deleteRange, [{ from: "a" }], "bounds"],
-  [mapOperations.i64.set, ["a", 2n ** 63n], "value"],
-  [mapOperations.d128.set, ["a", "1.25"]],
+  [orderedMapOperations.deleteRange, [{ begin: "a" }]],
+  [orderedMapOperations.deleteRange, [{ from: "a" }], "bounds"],
+  [orderedMapOperations.i64.set, ["a", 2n ** 63n], "value"],
+  [orderedMapOperations.d128.set, ["a", "1.25"]],
 ];
 
 for (const [at, [row, args, expected]] of cases.entries()) {

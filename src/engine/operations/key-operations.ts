@@ -8,26 +8,26 @@ import { keySelectors } from "../../models/zmap/scan.ts";
 import { mutationKinds } from "../../models/zmap/mutations.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import { keyUses } from "../auth/key-use.ts";
+import { keyAccessesOfCommand } from "../auth/key-use.ts";
 import { namespacePermissions } from "../auth/namespace-access.ts";
 import {
   bytes,
-  fields,
+  objectWithFields,
   flag,
   int64,
   integer,
   listOf,
   number,
   oneOf,
-  flagOrBit,
+  booleanOrBit,
   optional,
   nonNegativeInt32,
   recordOf,
   shapeError,
-  signal,
+  abortSignalShape,
   text,
   textOrNumber,
-  value,
+  storableValue,
 } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import type {
@@ -42,10 +42,10 @@ import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";
 import {
-  returnsSynchronously,
+  withSynchronousResult,
   withArgumentChecks,
-  takesArguments,
-  takesRestArguments,
+  defineCallSignature,
+  withRestParameter,
   withItemLimit,
 } from "./check-calls.ts";
 import type { CallSignature } from "./check-calls.ts";
@@ -61,25 +61,25 @@ import type { OperationArguments, Operation } from "./operation.ts";
  *   range   the keys between the bounds in the first argument
  *   any     keys that are not known in advance
  */
-export type KeyReach = "key" | "keys" | "near" | "range" | "any";
+export type KeyAccessPattern = "key" | "keys" | "near" | "range" | "any";
 
 export interface KeyOperation extends Operation {
-  readonly reach: KeyReach;
+  readonly reach: KeyAccessPattern;
 }
 
-function on(command: string, row: CallSignature, reach: KeyReach = "key"): KeyOperation {
+function on(command: string, row: CallSignature, reach: KeyAccessPattern = "key"): KeyOperation {
   const rule = parseCommandRule(command);
   const writes = rule.categories.includes("write");
   const needs: Operation["needs"] = (args, { namespace }) => {
     const getsOld = command === "set" && fieldOf(args[2], "get") === true;
-    const uses = keyUses({ name: rule.command, writes, getsOld }, keysIn(args, reach));
+    const uses = keyAccessesOfCommand({ name: rule.command, writes, getsOld }, keysIn(args, reach));
     const ranges = reach === "range" ? [rangeIn(args[0])] : [];
     return [{ ...namespaceAccessRequest(namespace, rule), uses, ranges }];
   };
   return { ...row, rule, reach, writes: () => writes, needs };
 }
 
-function keysIn(args: OperationArguments, reach: KeyReach): readonly string[] {
+function keysIn(args: OperationArguments, reach: KeyAccessPattern): readonly string[] {
   if (reach === "keys") return args.map(binaryOf);
   return reach === "key" || reach === "near" ? [binaryOf(args[0])] : [];
 }
@@ -96,9 +96,9 @@ function binaryOf(key: unknown): string {
   return isBytes(key) ? Buffer.from(key).toString("latin1") : toBinaryString(String(key ?? ""));
 }
 
-const ofKey = takesArguments({ key: bytes });
-const ofKeys = takesRestArguments(takesArguments(), "keys", bytes);
-const setOptions = fields<KeySetOptions>({
+const ofKey = defineCallSignature({ key: bytes });
+const ofKeys = withRestParameter(defineCallSignature(), "keys", bytes);
+const setOptions = objectWithFields<KeySetOptions>({
   ex: optional(number),
   px: optional(number),
   keepTtl: optional(flag),
@@ -106,7 +106,7 @@ const setOptions = fields<KeySetOptions>({
   xx: optional(flag),
   get: optional(flag),
 });
-const scanOptions = fields<KeyScanOptions>({
+const scanOptions = objectWithFields<KeyScanOptions>({
   match: optional(text),
   type: optional(oneOf(keyTypeNames)),
   after: optional(bytes),
@@ -116,32 +116,38 @@ const duration: Shape = {
   expected: "a number, 0 or more",
   accepts: (given) => typeof given === "number" && given >= 0,
 };
-const waiting = fields<KeyWaitOptions>({ waitMs: optional(duration), signal: optional(signal) });
-const ofWait = takesArguments({ key: bytes, options: optional(waiting) });
-const ofSpan = takesArguments({ key: bytes, start: integer, stop: integer });
-const ofMember = takesArguments({ key: bytes, member: value });
-const ofMembers = takesRestArguments(ofKey, "members", value);
+const waiting = objectWithFields<KeyWaitOptions>({
+  waitMs: optional(duration),
+  signal: optional(abortSignalShape),
+});
+const ofWait = defineCallSignature({ key: bytes, options: optional(waiting) });
+const ofSpan = defineCallSignature({ key: bytes, start: integer, stop: integer });
+const ofMember = defineCallSignature({ key: bytes, member: storableValue });
+const ofMembers = withRestParameter(ofKey, "members", storableValue);
 
 const list = {
-  push: on("rpush", takesRestArguments(ofKey, "values", value)),
-  unshift: on("lpush", takesRestArguments(ofKey, "values", value)),
+  push: on("rpush", withRestParameter(ofKey, "values", storableValue)),
+  unshift: on("lpush", withRestParameter(ofKey, "values", storableValue)),
   pop: on("rpop", ofKey),
   shift: on("lpop", ofKey),
   take: on("blpop", ofWait),
   wait: on("blpop", ofWait),
   length: on("llen", ofKey),
-  at: on("lindex", takesArguments({ key: bytes, index: integer })),
-  set: on("lset", takesArguments({ key: bytes, index: integer, value })),
+  at: on("lindex", defineCallSignature({ key: bytes, index: integer })),
+  set: on("lset", defineCallSignature({ key: bytes, index: integer, value: storableValue })),
   range: on(
     "lrange",
-    takesArguments({ key: bytes, start: optional(integer), stop: optional(integer) }),
+    defineCallSignature({ key: bytes, start: optional(integer), stop: optional(integer) }),
   ),
   trim: on("ltrim", ofSpan),
-  remove: on("lrem", takesArguments({ key: bytes, value, count: optional(integer) })),
+  remove: on(
+    "lrem",
+    defineCallSignature({ key: bytes, value: storableValue, count: optional(integer) }),
+  ),
 };
 
-const setPage = fields<SetPageOptions>({
-  after: optional(value),
+const setPage = objectWithFields<SetPageOptions>({
+  after: optional(storableValue),
   limit: optional(nonNegativeInt32),
 });
 
@@ -150,22 +156,22 @@ const sets = {
   delete: on("srem", ofMembers),
   has: on("sismember", ofMember),
   size: on("scard", ofKey),
-  members: on("smembers", takesArguments({ key: bytes, options: optional(setPage) })),
+  members: on("smembers", defineCallSignature({ key: bytes, options: optional(setPage) })),
 };
 
 const score: Shape = {
   expected: "a number other than NaN",
   accepts: (given) => typeof given === "number" && !Number.isNaN(given),
 };
-const entry = fields<SortedEntry>({ member: value, score });
-const conditions = fields<SortedAddOptions>({
+const entry = objectWithFields<SortedEntry>({ member: storableValue, score });
+const conditions = objectWithFields<SortedAddOptions>({
   only: optional(oneOf(["absent", "present"])),
   onlyIf: optional(oneOf(["greater", "less"])),
 });
 const someScore = optional(score);
 const scores = { gt: someScore, gte: someScore, lt: someScore, lte: someScore };
-const scoreBounds = fields<ScoreBounds>(scores);
-const ofScores = takesArguments({ key: bytes, bounds: scoreBounds });
+const scoreBounds = objectWithFields<ScoreBounds>(scores);
+const ofScores = defineCallSignature({ key: bytes, bounds: scoreBounds });
 /** Requires explicit bounds, so that an accidentally undefined bound cannot widen a deletion. */
 const definedBounds: Shape = {
   expected: "an object with gt, gte, lt or lte",
@@ -186,27 +192,34 @@ const sortedPage = {
   offset: optional(nonNegativeInt32),
   limit: optional(nonNegativeInt32),
 };
-const sortedRange = fields<SortedRangeOptions>(sortedPage);
-const ofEntries = takesArguments({
+const sortedRange = objectWithFields<SortedRangeOptions>(sortedPage);
+const ofEntries = defineCallSignature({
   key: bytes,
   entries: listOf(entry),
   options: optional(conditions),
 });
 
 const sorted = {
-  add: on("zadd", takesArguments({ key: bytes, entry, options: optional(conditions) })),
+  add: on("zadd", defineCallSignature({ key: bytes, entry, options: optional(conditions) })),
   addMany: on("zadd", withItemLimit(ofEntries, 1)),
-  increment: on("zincrby", takesArguments({ key: bytes, member: value, by: someScore })),
+  increment: on(
+    "zincrby",
+    defineCallSignature({ key: bytes, member: storableValue, by: someScore }),
+  ),
   score: on("zscore", ofMember),
   rank: on(
     "zrank",
-    takesArguments({ key: bytes, member: value, options: optional(fields(order)) }),
+    defineCallSignature({
+      key: bytes,
+      member: storableValue,
+      options: optional(objectWithFields(order)),
+    }),
   ),
   size: on("zcard", ofKey),
   count: on("zcount", ofScores),
-  range: on("zrange", takesArguments({ key: bytes, options: optional(sortedRange) })),
+  range: on("zrange", defineCallSignature({ key: bytes, options: optional(sortedRange) })),
   delete: on("zrem", ofMembers),
-  deleteByScore: on("zremrangebyscore", takesArguments({ key: bytes, bounds: definedBounds })),
+  deleteByScore: on("zremrangebyscore", defineCallSignature({ key: bytes, bounds: definedBounds })),
   deleteByRank: on("zremrangebyrank", ofSpan),
   popMin: on("zpopmin", ofKey),
   popMax: on("zpopmax", ofKey),
@@ -216,73 +229,91 @@ const sorted = {
 
 export const keyOperations = {
   get: on("get", ofKey),
-  set: on("set", takesArguments({ key: bytes, value, options: optional(setOptions) })),
+  set: on(
+    "set",
+    defineCallSignature({ key: bytes, value: storableValue, options: optional(setOptions) }),
+  ),
   delete: on("del", ofKeys, "keys"),
   exists: on("exists", ofKeys, "keys"),
-  expire: on("pexpire", takesArguments({ key: bytes, ms: number })),
+  expire: on("pexpire", defineCallSignature({ key: bytes, ms: number })),
   ttl: on("pttl", ofKey),
   persist: on("persist", ofKey),
-  increment: on("incrby", takesArguments({ key: bytes, by: optional(int64) })),
+  increment: on("incrby", defineCallSignature({ key: bytes, by: optional(int64) })),
   type: on("type", ofKey),
   hash: {
-    get: on("hget", takesArguments({ key: bytes, field: bytes })),
-    set: on("hset", withItemLimit(takesArguments({ key: bytes, fields: recordOf(value) }))),
-    delete: on("hdel", takesRestArguments(ofKey, "fields", bytes)),
+    get: on("hget", defineCallSignature({ key: bytes, field: bytes })),
+    set: on(
+      "hset",
+      withItemLimit(defineCallSignature({ key: bytes, fields: recordOf(storableValue) })),
+    ),
+    delete: on("hdel", withRestParameter(ofKey, "fields", bytes)),
     getAll: on("hgetall", ofKey),
-    increment: on("hincrby", takesArguments({ key: bytes, field: bytes, by: optional(int64) })),
+    increment: on(
+      "hincrby",
+      defineCallSignature({ key: bytes, field: bytes, by: optional(int64) }),
+    ),
   },
   list,
   sets,
   sorted,
-  scan: on("scan", returnsSynchronously(takesArguments({ options: optional(scanOptions) })), "any"),
+  scan: on(
+    "scan",
+    withSynchronousResult(defineCallSignature({ options: optional(scanOptions) })),
+    "any",
+  ),
 };
 
 const bounds = { begin: optional(bytes), end: optional(bytes) };
-const range = fields<ZMapRange>({
+const range = objectWithFields<ZMapRange>({
   ...bounds,
   limit: optional(number),
-  reverse: optional(flagOrBit),
+  reverse: optional(booleanOrBit),
 });
-const watchOptions = fields<{ readonly signal?: AbortSignal }>({ signal: optional(signal) });
+const watchOptions = objectWithFields<{ readonly signal?: AbortSignal }>({
+  signal: optional(abortSignalShape),
+});
 
 function numbers(type: string, shape: Shape) {
   return {
     get: on(`zget.${type} read zmap fast`, ofKey),
-    set: on(`zset.${type} write zmap fast`, takesArguments({ key: bytes, value: shape })),
-    increment: on(`zinc.${type} write zmap fast`, takesArguments({ key: bytes, delta: shape })),
+    set: on(`zset.${type} write zmap fast`, defineCallSignature({ key: bytes, value: shape })),
+    increment: on(
+      `zinc.${type} write zmap fast`,
+      defineCallSignature({ key: bytes, delta: shape }),
+    ),
   };
 }
 
-export const mapScopeOperations = {
+export const orderedMapScopeOperations = {
   get: on("zget read zmap fast", ofKey),
-  set: on("zset write zmap fast", takesArguments({ key: bytes, value })),
+  set: on("zset write zmap fast", defineCallSignature({ key: bytes, value: storableValue })),
   delete: on("zdel write zmap fast", ofKey),
   deleteRange: on(
     "zdelrange write zmap slow",
-    takesArguments({ bounds: fields<ZMapBounds>(bounds) }),
+    defineCallSignature({ bounds: objectWithFields<ZMapBounds>(bounds) }),
     "range",
   ),
-  range: on("zgetrange read zmap slow", takesArguments({ range }), "range"),
+  range: on("zgetrange read zmap slow", defineCallSignature({ range }), "range"),
   key: on(
     "zgetkey read zmap fast",
-    takesArguments({ key: bytes, selector: oneOf(keySelectors) }),
+    defineCallSignature({ key: bytes, selector: oneOf(keySelectors) }),
     "near",
   ),
   // `param` must be bytes: it is used bit by bit, so a number's decimal text would be wrong.
   mutate: on(
     "zmutate write zmap fast",
-    takesArguments({ key: bytes, kind: oneOf(mutationKinds), param: bytes }),
+    defineCallSignature({ key: bytes, kind: oneOf(mutationKinds), param: bytes }),
   ),
   i64: numbers("i64", int64),
   f64: numbers("f64", number),
   d128: numbers("d128", textOrNumber),
 };
 
-export const mapOperations = {
-  ...mapScopeOperations,
+export const orderedMapOperations = {
+  ...orderedMapScopeOperations,
   watch: on(
     "zwatch read zmap blocking slow",
-    takesArguments({ key: bytes, options: optional(watchOptions) }),
+    defineCallSignature({ key: bytes, options: optional(watchOptions) }),
   ),
 };
 
@@ -300,20 +331,20 @@ function onTree(word: string, kind: "read" | "write", row: CallSignature): Opera
   return { ...row, rule, writes: () => kind === "write", needs };
 }
 
-const ofPath = takesArguments({ path: text });
+const ofPath = defineCallSignature({ path: text });
 
 export const namespaceOperations = {
   create: onTree("create", "write", ofPath),
   exists: onTree("exists", "read", ofPath),
-  list: onTree("list", "read", takesArguments({ path: optional(text) })),
-  move: onTree("move", "write", takesArguments({ from: text, to: text })),
+  list: onTree("list", "read", defineCallSignature({ path: optional(text) })),
+  move: onTree("move", "write", defineCallSignature({ from: text, to: text })),
   remove: onTree("remove", "write", ofPath),
   purge: onTree("purge", "write", ofPath),
 };
 
-export const checkedKeys = withArgumentChecks<KeysApi>("keys", keyOperations);
-export const checkedZMap = withArgumentChecks<ZMapApi>("zmap()", mapOperations);
-export const checkedNamespaces = withArgumentChecks<NamespacesApi>(
+export const withKeysArgumentChecks = withArgumentChecks<KeysApi>("keys", keyOperations);
+export const withZMapArgumentChecks = withArgumentChecks<ZMapApi>("zmap()", orderedMapOperations);
+export const withNamespacesArgumentChecks = withArgumentChecks<NamespacesApi>(
   "namespaces",
   namespaceOperations,
 );

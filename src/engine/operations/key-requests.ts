@@ -6,16 +6,16 @@ import type { AccessRequest } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import { namespaceAccessRequest } from "./operation.ts";
 
-export function listKeysRequest(namespace: string): AccessRequest {
+export function listKeysAccessRequest(namespace: string): AccessRequest {
   const categories = ["keyspace", "read", "slow", "observe"];
   return namespaceAccessRequest(namespace, { command: "scan", categories });
 }
 
 /** Deleting by prefix also needs read access, because the task reports a count and sample keys. */
-export function deleteKeysRequest(prefix: string, namespace: string): AccessRequest {
+export function deleteKeysAccessRequest(prefix: string, namespace: string): AccessRequest {
   const begin = toBinaryString(prefix);
   return {
-    ...listKeysRequest(namespace),
+    ...listKeysAccessRequest(namespace),
     command: "del",
     categories: ["keyspace", "write", "slow"],
     ranges: [{ begin, end: keyAfterPrefix(begin) }],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { takesArguments } from "./check-calls.ts";
+import { defineCallSignature } from "./check-calls.ts";
 import {
   flattenOperations,
   implementOperations,
@@ -11,7 +11,7 @@ import {
 
 const row = (text: string) => {
   return {
-    ...takesArguments(),
+    ...defineCallSignature(),
     rule: parseCommandRule(text),
     writes: () => false,
     needs: () => [],

@@ -5,7 +5,7 @@
  */
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import type { Actor, AuditEntry } from "../auth/audit-log.ts";
+import type { AuditActor, AuditEntry } from "../auth/audit-log.ts";
 import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
 import type { DeliveryTopic } from "../events/encoded-events.ts";
 import type { CallSignature } from "./check-calls.ts";
@@ -40,7 +40,11 @@ export interface Operation extends CallSignature {
   /** True if limits never reject the operation, because it releases a resource. */
   readonly isUnlimited?: boolean;
   /** Returns the call's audit log entry, or false if nothing changed or the call is routine. */
-  readonly audit?: (args: OperationArguments, result: unknown, actor: Actor) => AuditEntry | false;
+  readonly audit?: (
+    args: OperationArguments,
+    result: unknown,
+    actor: AuditActor,
+  ) => AuditEntry | false;
 }
 
 /** A table of operations, nested in the same way as the interface that it describes. */

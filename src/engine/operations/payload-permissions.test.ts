@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
-import { guardedEvents } from "./guarded-events.ts";
+import { withEventPermissionChecks } from "./guarded-events.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 const topic = "t";
@@ -26,7 +26,7 @@ test("payloads are shown and searchable only with the payload permission", async
   for (const [rules, isShown] of cases) {
     await users.change("ann", ["reset", ...rules.split(" ")], names);
     const account = users.find("ann") ?? assert.fail();
-    const events = guardedEvents(db.events, { account, namespace: "global" });
+    const events = withEventPermissionChecks(db.events, { account, namespace: "global" });
     const monitor = monitors.of("global", account);
     const items = [
       await events.get(topic, "later"),

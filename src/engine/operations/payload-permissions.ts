@@ -6,9 +6,9 @@
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { EventResult } from "../../models/events/results/event-results.ts";
 import type { RequestedCommand } from "../auth/access-request.ts";
-import type { Access } from "../auth/access.ts";
+import type { UserPermissions } from "../auth/access.ts";
 import type { Page } from "../events/page.ts";
-import { eventOperation } from "./event-operations.ts";
+import { eventOperationByName } from "./event-operations.ts";
 import type { OperationArguments } from "./operation.ts";
 
 export const observerCategories = ["observe", "payloads"] as const;
@@ -22,11 +22,11 @@ export const hiddenText = "(hidden)";
 const commands = new Map<string, RequestedCommand>();
 
 /** Returns true if the results of this EventsApi operation may include the topic's payloads. */
-export function maySeePayloads(access: Access, operation: string, topic: string): boolean {
+export function maySeePayloads(access: UserPermissions, operation: string, topic: string): boolean {
   if (access.isUnrestricted) return true;
   let asked = commands.get(operation);
   if (asked === undefined) {
-    const { command, categories } = eventOperation(operation).rule;
+    const { command, categories } = eventOperationByName(operation).rule;
     const rules = ["+@payloads", "-@payloads"];
     asked = { command, categories: categories.filter((each) => each !== "observe"), rules };
     commands.set(operation, asked);
@@ -41,7 +41,7 @@ export interface WithPayload {
 
 /** Returns the event or schedule, with its payload hidden if the user may not see it. */
 export function redactPayload<Item extends WithPayload>(
-  access: Access | undefined,
+  access: UserPermissions | undefined,
   operation: string,
   item: Item,
 ): Item {
@@ -58,7 +58,7 @@ export function redactResult<Item extends { result?: string; progress?: string }
 
 /** Applies redactPayload() to every item in the result of an EventsApi operation. */
 export function redactResponse(
-  access: Access,
+  access: UserPermissions,
   { operation, args }: { readonly operation: string; readonly args: OperationArguments },
   answer: unknown,
 ): unknown {

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesInput, SeriesScope } from "../series/statements/series-api.ts";
-import { checkedSeriesScope } from "./series-operations.ts";
+import { withSeriesScopeArgumentChecks } from "./series-operations.ts";
 
 const written: SeriesInput[] = [];
-const scope: SeriesScope = checkedSeriesScope({ write: (input) => void written.push(input) });
+const scope: SeriesScope = withSeriesScopeArgumentChecks({
+  write: (input) => void written.push(input),
+});
 const point = { measurement: "m", fields: { f: 1 } };
 
 test("write() of a checked series passes points, text and bytes on", () => {

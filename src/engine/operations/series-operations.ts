@@ -15,16 +15,16 @@ import type {
   SeriesWriteOptions,
 } from "../series/statements/series-api.ts";
 import type { Point } from "../series/results/point-lines.ts";
-import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
+import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
 import {
   anyValue,
-  fields,
+  objectWithFields,
   object,
   oneOf,
   optional,
   orNull,
   shapeError,
-  signal,
+  abortSignalShape,
   text,
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
@@ -36,7 +36,7 @@ const pointFields: FieldShapes<Point> = {
   fields: object,
   time: optional(anyValue),
 };
-const point = fields<Point>(pointFields);
+const point = objectWithFields<Point>(pointFields);
 const pointNames = new Set(Object.keys(pointFields));
 
 /**
@@ -61,10 +61,10 @@ const input: Shape = {
     return at < 0 ? undefined : shapeError(point, Reflect.get(given, at), `${field}[${at}]`);
   },
 };
-const write = takesArguments({
+const write = defineCallSignature({
   input,
   options: orNull(
-    fields<SeriesWriteOptions>({ policy: optional(text), precision: optional(text) }),
+    objectWithFields<SeriesWriteOptions>({ policy: optional(text), precision: optional(text) }),
   ),
 });
 
@@ -73,34 +73,39 @@ const query = {
   policy: optional(text),
   times: optional(oneOf(["ms", "ns"])),
 };
-const run = takesArguments({
+const run = defineCallSignature({
   text,
-  options: optional(fields<SeriesRunOptions>({ ...query, signal: orNull(signal) })),
+  options: optional(
+    objectWithFields<SeriesRunOptions>({ ...query, signal: orNull(abortSignalShape) }),
+  ),
 });
 type NewKey = Parameters<SeriesKeysApi["create"]>[0];
 
-export const checkedSeries = withArgumentChecks<SeriesApi>("series()", {
+export const withSeriesArgumentChecks = withArgumentChecks<SeriesApi>("series()", {
   write,
   query: run,
-  rows: returnsSynchronously(run),
-  stream: takesArguments({
+  rows: withSynchronousResult(run),
+  stream: defineCallSignature({
     text,
-    options: optional(fields<SeriesStreamOptions>({ ...query, token: optional(text) })),
+    options: optional(objectWithFields<SeriesStreamOptions>({ ...query, token: optional(text) })),
   }),
-  createDatabase: takesArguments(),
+  createDatabase: defineCallSignature(),
   keys: {
-    create: takesArguments({
-      key: fields<NewKey>({ name: text, access: text, pattern: optional(text) }),
+    create: defineCallSignature({
+      key: objectWithFields<NewKey>({ name: text, access: text, pattern: optional(text) }),
     }),
-    list: takesArguments(),
-    revoke: takesArguments({ name: text }),
+    list: defineCallSignature(),
+    revoke: defineCallSignature({ name: text }),
   },
 });
 
-export const checkedSeriesWrites = withArgumentChecks<Pick<SeriesApi, "write">>("tx.series()", {
-  write,
-});
-export const checkedSeriesScope = withArgumentChecks<SeriesScope>(
+export const withSeriesWriteArgumentChecks = withArgumentChecks<Pick<SeriesApi, "write">>(
+  "tx.series()",
+  {
+    write,
+  },
+);
+export const withSeriesScopeArgumentChecks = withArgumentChecks<SeriesScope>(
   "tx.series()",
   { write },
   "values",

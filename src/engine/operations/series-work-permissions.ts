@@ -13,7 +13,7 @@ import { consumerAccessRequests } from "./guarded-events.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import type { Account, Users } from "../auth/users.ts";
 
-export class SeriesWorkPermissions implements SeriesTaskPermissions {
+export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
   readonly #users: Users;
   readonly #catalog: { database(name: string): SeriesDatabase | undefined };
 

@@ -2,15 +2,15 @@
 import type { RequestedCommand } from "../auth/access-request.ts";
 import { documentOperations } from "./document-operations.ts";
 import { eventOperations } from "./event-operations.ts";
-import { keyOperations, mapOperations, namespaceOperations } from "./key-operations.ts";
+import { keyOperations, orderedMapOperations, namespaceOperations } from "./key-operations.ts";
 import { flattenOperations } from "./operation.ts";
 import type { Operation } from "./operation.ts";
 
 /** All operations, keyed by names such as "keys.hash.get" and "events.pauseGroup". */
-export const operations: ReadonlyMap<string, Operation> = new Map(
+export const operationsByName: ReadonlyMap<string, Operation> = new Map(
   flattenOperations<Operation>({
     keys: keyOperations,
-    zmap: mapOperations,
+    zmap: orderedMapOperations,
     namespaces: namespaceOperations,
     bucket: documentOperations,
     events: eventOperations,
@@ -19,5 +19,5 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
 
 /** The ACL description of each operation, keyed by its lower-case command name. */
 export const rulesByCommand: ReadonlyMap<string, RequestedCommand> = new Map(
-  Array.from(operations.values(), ({ rule }) => [rule.command, rule]),
+  Array.from(operationsByName.values(), ({ rule }) => [rule.command, rule]),
 );

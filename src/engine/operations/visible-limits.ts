@@ -3,23 +3,29 @@
  * them.
  */
 import { globPrefix } from "../../base/glob.ts";
-import { adminRequest } from "../auth/admin-request.ts";
+import { adminAccessRequest } from "../auth/admin-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { SeriesAccess } from "./series-access.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import type { Account } from "../auth/users.ts";
-import type { SubjectName } from "../limits/limit-names.ts";
-import type { LimitReport, Limits } from "../limits/limits.ts";
+import type { LimitSubjectName } from "../limits/limit-names.ts";
+import type { LimitReport, LimitEnforcer } from "../limits/limits.ts";
 
 export function visibleLimits(
   sender: SeriesPrincipal,
-  { limits, access }: { readonly limits: Limits; readonly access: Pick<SeriesAccess, "sees"> },
+  {
+    limits,
+    access,
+  }: { readonly limits: LimitEnforcer; readonly access: Pick<SeriesAccess, "sees"> },
 ): readonly LimitReport[] {
   const { account, key } = sender;
-  if (account !== undefined && account.access.denial(adminRequest("config|get")) === undefined) {
+  if (
+    account !== undefined &&
+    account.access.denial(adminAccessRequest("config|get")) === undefined
+  ) {
     return limits.list();
   }
-  return limits.list(({ kind, name }: SubjectName) => {
+  return limits.list(({ kind, name }: LimitSubjectName) => {
     if (kind === "databases") return access.sees(sender, name);
     if (kind === "keys") return key !== undefined && limits.nameOfKey(key) === name;
     if (account === undefined) return false;

@@ -15,7 +15,7 @@ import type { EngineSettings } from "../common/settings.ts";
 /**
  * An engine's dependencies. Engine.close() closes the log and the tree and then calls `release`.
  */
-export interface EngineParts {
+export interface EngineDependencies {
   readonly log: Log;
   readonly base: BaseTree;
   readonly clock: Clock;
@@ -51,8 +51,8 @@ export interface EngineParts {
 }
 
 /** The dependencies of a follower's engine, which neither writes nor runs timers. */
-export interface FollowerEngineParts extends Pick<
-  EngineParts,
+export interface FollowerEngineDependencies extends Pick<
+  EngineDependencies,
   "base" | "clock" | "random" | "settings" | "metrics" | "warn"
 > {
   readonly rows: FollowerRows;

@@ -9,26 +9,26 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { Documents } from "../documents/documents.ts";
 import type { NamespaceEventsApi } from "../events/events-service.ts";
 import type { NamespaceKeysOptions } from "../library/namespace-keys.ts";
-import { transactionScope } from "../library/transaction-scope.ts";
+import { createTransactionScope } from "../library/transaction-scope.ts";
 import { bindingAccessRequests, backgroundWorkDenial } from "../operations/binding-permissions.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import { SeriesAccess } from "../operations/series-access.ts";
 import { SeriesApiKeys } from "../series/access/series-keys.ts";
 import { SeriesUsers } from "../series/access/series-users.ts";
 import { Users } from "../auth/users.ts";
-import { SeriesWorkPermissions } from "../operations/series-work-permissions.ts";
+import { SeriesTaskAuthorizer } from "../operations/series-work-permissions.ts";
 import { AdminService } from "../admin/admin-service.ts";
-import type { EngineParts } from "./engine-parts.ts";
+import type { EngineDependencies } from "./engine-parts.ts";
 import { DocumentBindings } from "../documents/bindings/document-bindings.ts";
 import { BucketsLibrary } from "../documents/library/buckets-library.ts";
-import type { CoreScope } from "../library/database-api.ts";
+import type { CoreTransactionScope } from "../library/database-api.ts";
 import { EventsService } from "../events/events-service.ts";
 import { SharedKeyState } from "../keys/shared-key-state.ts";
 import { KeyspaceEvents } from "../keys/keyspace-events.ts";
 import { NamespacesService } from "../keys/namespaces-service.ts";
 import { PubSub } from "../keys/pubsub.ts";
 import { ThrottledWarnings } from "../common/throttled-warnings.ts";
-import { Scripts } from "../scripts/scripts.ts";
+import { LuaScripts } from "../scripts/scripts.ts";
 import { Session } from "../sessions/session.ts";
 import { QueryMemory } from "../series/results/query-memory.ts";
 import type { QueryService } from "../series/statements/query-service.ts";
@@ -42,16 +42,16 @@ import type { EngineSettings } from "../common/settings.ts";
 import { SyncTransactionRunner } from "../library/transact.ts";
 import { ZMapWatches } from "../keys/zmap-watches.ts";
 import { MonitorService } from "../monitor/monitors.ts";
-import { Limits } from "../limits/limits.ts";
-import { closeEngineParts } from "./open-parts.ts";
+import { LimitEnforcer } from "../limits/limits.ts";
+import { closeEngineDependencies } from "./open-parts.ts";
 import { protectPreparedTransactions } from "../layout/protect-prepared.ts";
-import type { MonitorServiceParts } from "../monitor/monitors.ts";
+import type { MonitorServiceDependencies } from "../monitor/monitors.ts";
 import { Webhooks } from "../webhooks/webhooks.ts";
-import type { WebhooksParts } from "../webhooks/webhooks.ts";
-import { openQueries } from "./open-queries.ts";
-import { openSeries } from "./open-series.ts";
+import type { WebhooksDependencies } from "../webhooks/webhooks.ts";
+import { createQueryService } from "./open-queries.ts";
+import { createSeriesModels } from "./open-series.ts";
 import type { OtherShards } from "./other-shards.ts";
-import type { RunningParts } from "./start-shard.ts";
+import type { StartedShard } from "./start-shard.ts";
 
 /** The Engine members that background work uses. They must not be called during construction. */
 interface ServicesHost {
@@ -63,7 +63,7 @@ interface ServicesHost {
 export class EngineServices {
   readonly admin: AdminService;
   readonly users: Users;
-  readonly scripts: Scripts;
+  readonly scripts: LuaScripts;
   readonly pubsub = new PubSub();
   readonly keyspaceEvents = new KeyspaceEvents(this.pubsub);
   readonly seriesModels: SeriesModels;
@@ -78,14 +78,14 @@ export class EngineServices {
   readonly documentBindings: DocumentBindings;
   readonly monitors: MonitorService;
   readonly webhooks: Webhooks;
-  readonly limits: Limits;
+  readonly limits: LimitEnforcer;
   #retention: RetentionEnforcer | undefined;
   readonly namespaces: NamespacesService;
   readonly zmapWatches: ZMapWatches;
   readonly events: EventsService;
   readonly #keys: SharedKeyState;
   readonly transactor: SyncTransactionRunner;
-  readonly #parts: EngineParts;
+  readonly #parts: EngineDependencies;
   readonly #shard: Shard;
   /**
    * The shard view for reading keys. On a leader it is #shard; on a follower it is a separate view
@@ -96,7 +96,7 @@ export class EngineServices {
   readonly #warnings: ThrottledWarnings;
   readonly queryMemory: QueryMemory;
 
-  constructor(parts: EngineParts, running: RunningParts, host: ServicesHost) {
+  constructor(parts: EngineDependencies, running: StartedShard, host: ServicesHost) {
     this.#parts = parts;
     this.#warnings = new ThrottledWarnings(parts);
     this.#shard = running.shard;
@@ -112,7 +112,7 @@ export class EngineServices {
     });
     this.zmapWatches = new ZMapWatches(this.keysShard);
     this.users = new Users(this.keysShard, parts.random, parts.queryClock ?? parts.clock);
-    this.scripts = new Scripts(this.keysShard, parts);
+    this.scripts = new LuaScripts(this.keysShard, parts);
     this.#keys = new SharedKeyState({
       ...parts,
       shard: this.keysShard,
@@ -128,11 +128,11 @@ export class EngineServices {
         isOfDocuments: (id, name) => this.documentBindings.has(id, name),
       },
     });
-    const scopeOf = (tx: Transaction): CoreScope => {
+    const scopeOf = (tx: Transaction): CoreTransactionScope => {
       const model = this.#model;
       const buckets = this.buckets;
       const series = this.seriesWrites;
-      return transactionScope(tx, { keys: this.keyParts, model, buckets, series });
+      return createTransactionScope(tx, { keys: this.keyParts, model, buckets, series });
     };
     this.transactor = new SyncTransactionRunner({ ...parts, shard: running.shard, scopeOf });
     this.buckets = new BucketsLibrary({
@@ -142,7 +142,7 @@ export class EngineServices {
       writes: isWritingCall,
     });
     const { clock } = parts;
-    this.seriesModels = openSeries(running.shard, parts);
+    this.seriesModels = createSeriesModels(running.shard, parts);
     const models = this.seriesModels;
     const max = seriesCardinalityLimits(parts.settings);
     this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
@@ -158,7 +158,12 @@ export class EngineServices {
     this.seriesWork = this.#openSeriesWork(running, this.queryMemory);
     const { shard } = running;
     const onPolicies = (): void => this.#retention?.changed();
-    this.queries = openQueries(this, { ...parts, shard, memory: this.queryMemory, onPolicies });
+    this.queries = createQueryService(this, {
+      ...parts,
+      shard,
+      memory: this.queryMemory,
+      onPolicies,
+    });
     this.documentBindings = this.#openBindings(running);
     this.monitors = new MonitorService(this.#eventParts(running, host));
     this.webhooks = new Webhooks(this.#eventParts(running, host));
@@ -186,7 +191,10 @@ export class EngineServices {
     this.monitors.start();
   }
 
-  #eventParts(running: RunningParts, host: ServicesHost): MonitorServiceParts & WebhooksParts {
+  #eventParts(
+    running: StartedShard,
+    host: ServicesHost,
+  ): MonitorServiceDependencies & WebhooksDependencies {
     return {
       ...this.#parts,
       ...running,
@@ -206,11 +214,18 @@ export class EngineServices {
     };
   }
 
-  #openLimits(): Limits {
+  #openLimits(): LimitEnforcer {
     const { users, seriesModels: series, seriesWrites } = this;
     const { queryClock: clock = this.#parts.clock } = this.#parts;
     const own = { shard: this.keysShard, model: this.#model, namespaces: this.namespaces };
-    return new Limits({ ...own, clock, users, series, seriesWrites, warnings: this.#warnings });
+    return new LimitEnforcer({
+      ...own,
+      clock,
+      users,
+      series,
+      seriesWrites,
+      warnings: this.#warnings,
+    });
   }
 
   #openNamespaces(): NamespacesService {
@@ -222,7 +237,7 @@ export class EngineServices {
     return new NamespacesService(this.keysShard, purge, () => tracking.allChanged());
   }
 
-  #openSeriesWork({ shard, model }: RunningParts, queryMemory: QueryMemory): SeriesTasks {
+  #openSeriesWork({ shard, model }: StartedShard, queryMemory: QueryMemory): SeriesTasks {
     const { seriesModels: models, users } = this;
     return new SeriesTasks({
       ...this.#parts,
@@ -233,11 +248,11 @@ export class EngineServices {
       checkRoom: (database) => this.limits.checkStorageQuota(database),
       events: model,
       sendPoints: this.#parts.sendPoints,
-      rights: new SeriesWorkPermissions(users, models.catalog),
+      rights: new SeriesTaskAuthorizer(users, models.catalog),
     });
   }
 
-  #openBindings(running: RunningParts): DocumentBindings {
+  #openBindings(running: StartedShard): DocumentBindings {
     return new DocumentBindings({
       ...this.#parts,
       ...running,
@@ -302,6 +317,6 @@ export class EngineServices {
     await this.seriesModels.storage.close();
     if (this.keysShard !== this.#shard) await this.keysShard.close();
     await this.#shard.close();
-    await closeEngineParts(this.#parts);
+    await closeEngineDependencies(this.#parts);
   }
 }

@@ -1,4 +1,6 @@
-/** Builds the shard options and the events model from EngineParts, and closes those parts. */
+/**
+ * Builds the shard options and the events model from EngineDependencies, and closes those parts.
+ */
 import { epoch } from "../../base/ids.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
@@ -6,7 +8,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
 import { allSettledOrThrow } from "../common/all-settled-or-throw.ts";
 import { readShardIdentity } from "../layout/rows.ts";
-import type { EngineParts } from "./engine-parts.ts";
+import type { EngineDependencies } from "./engine-parts.ts";
 import type { DeliveryLagStats } from "../events/fire-lag.ts";
 import { createEventsModelListener } from "../events/model-listener.ts";
 import { ThrottledWarnings } from "../common/throttled-warnings.ts";
@@ -17,13 +19,13 @@ import { topicDefaults } from "../common/settings.ts";
  */
 const UNREACHED_BYTES_MAX = 8 * 1024 * 1024;
 
-export async function closeEngineParts(parts: EngineParts): Promise<void> {
+export async function closeEngineDependencies(parts: EngineDependencies): Promise<void> {
   const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = parts;
   marks?.close();
   await allSettledOrThrow([log.close(), isBaseLent ? undefined : base.close()]).finally(release);
 }
 
-export function shardOptions(parts: EngineParts): ShardOptions {
+export function buildShardOptions(parts: EngineDependencies): ShardOptions {
   const { log, base, clock, disk, settings, metrics, warn } = parts;
   let flushError: string | undefined;
   const rare = new ThrottledWarnings(parts);
@@ -60,9 +62,9 @@ export function shardOptions(parts: EngineParts): ShardOptions {
   };
 }
 
-export function openEvents(
+export function createEventsModel(
   shard: Shard,
-  parts: EngineParts,
+  parts: EngineDependencies,
   fireLag: DeliveryLagStats,
 ): EventsModel {
   const { settings, clock, random, marks, leading } = parts;

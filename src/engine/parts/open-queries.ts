@@ -4,8 +4,8 @@ import type { Shard } from "../../shard/shard.ts";
 import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 import type { SeriesUsers } from "../series/access/series-users.ts";
 import type { Users } from "../auth/users.ts";
-import type { EngineParts } from "./engine-parts.ts";
-import type { Limits } from "../limits/limits.ts";
+import type { EngineDependencies } from "./engine-parts.ts";
+import type { LimitEnforcer } from "../limits/limits.ts";
 import type { QueryMemory } from "../series/results/query-memory.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import { serverDiagnostics, seriesStatistics } from "../series/show/server-statistics.ts";
@@ -28,7 +28,7 @@ const changesPolicies: ReadonlySet<string> = new Set<DdlStatementKind>([
  */
 interface Services {
   readonly users: Users;
-  readonly limits: Limits;
+  readonly limits: LimitEnforcer;
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
   readonly seriesUsers: SeriesUsers;
@@ -36,14 +36,14 @@ interface Services {
   readonly seriesWork: SeriesTasks;
 }
 
-interface QueryParts extends EngineParts {
+interface QueryDependencies extends EngineDependencies {
   readonly shard: Shard;
   readonly memory: QueryMemory;
   /** Called when retention policies may have changed. */
   readonly onPolicies: () => void;
 }
 
-export function openQueries(engine: Services, parts: QueryParts): QueryService {
+export function createQueryService(engine: Services, parts: QueryDependencies): QueryService {
   const { shard, memory, random, queryClock: clock = parts.clock } = parts;
   const queries: QueryService = new QueryService({
     shard,

@@ -3,9 +3,12 @@ import { toCronosError } from "../../base/errors.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { openSeriesModels } from "../series/state/series-models.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
-import type { EngineParts } from "./engine-parts.ts";
+import type { EngineDependencies } from "./engine-parts.ts";
 
-export function openSeries(shard: Shard, { clock, warn, settings }: EngineParts): SeriesModels {
+export function createSeriesModels(
+  shard: Shard,
+  { clock, warn, settings }: EngineDependencies,
+): SeriesModels {
   const onError = (error: unknown): void => {
     warn(`Time series could not be compacted: ${toCronosError(error).message}`);
   };

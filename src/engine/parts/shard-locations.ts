@@ -3,15 +3,15 @@
  */
 import type { SlotRange } from "../../cluster/slot-map.ts";
 
-export const locateTargetKinds = ["topic", "bucket", "map"] as const;
+export const shardLookupTargetKinds = ["topic", "bucket", "map"] as const;
 /** The maximum number of items in one locate request. */
-export const LOCATE_TARGETS_MAX = 1_000;
+export const SHARD_LOOKUP_TARGETS_MAX = 1_000;
 /** The owner reported for data that does not exist or spans several shards. */
 export const NO_OWNER = -1;
 
 /** Identifies a topic, bucket or ordered map to locate. The name is unused for an ordered map. */
-export type LocateTarget = readonly [
-  kind: (typeof locateTargetKinds)[number],
+export type ShardLookupTarget = readonly [
+  kind: (typeof shardLookupTargetKinds)[number],
   namespace: string,
   name: string,
 ];
@@ -46,5 +46,5 @@ export interface ShardLocator {
   /** Throws if this process's copy of the users may be stale. */
   checkCurrent(): void;
   /** Returns the locations of the items. Only the meta shard supports this. */
-  locate(wanted: readonly (LocateTarget | undefined)[]): ShardLocations;
+  locate(wanted: readonly (ShardLookupTarget | undefined)[]): ShardLocations;
 }

@@ -1,8 +1,8 @@
 /** Collects the statistics of a shard's log, store and transactions. */
 import type { Shard } from "../../shard/shard.ts";
-import type { EngineParts } from "./engine-parts.ts";
+import type { EngineDependencies } from "./engine-parts.ts";
 
-export async function shardStatistics(shard: Shard, parts: EngineParts) {
+export async function shardStatistics(shard: Shard, parts: EngineDependencies) {
   const log = await parts.log.stats();
   const store = parts.base.stats();
   const { memtableBytes, transactions, ...ages } = shard.stats;

@@ -3,13 +3,13 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { TimerlessClock } from "../../ports/timerless-clock.ts";
 import { FollowerLog, FollowerShard } from "../../shard/follower-shard.ts";
 import { Shard } from "../../shard/shard.ts";
-import type { EngineParts, FollowerEngineParts } from "./engine-parts.ts";
+import type { EngineDependencies, FollowerEngineDependencies } from "./engine-parts.ts";
 import { DeliveryLagStats } from "../events/fire-lag.ts";
 import { warnIfClockBehind } from "./warn-if-clock-behind.ts";
-import { closeEngineParts, openEvents, shardOptions } from "./open-parts.ts";
-import { StartingLease } from "./starting-lease.ts";
+import { closeEngineDependencies, createEventsModel, buildShardOptions } from "./open-parts.ts";
+import { StartupLeaseOverride } from "./starting-lease.ts";
 
-export interface RunningParts {
+export interface StartedShard {
   readonly shard: Shard;
   readonly model: EventsModel;
   readonly fireLag: DeliveryLagStats;
@@ -19,34 +19,34 @@ export interface RunningParts {
 
 /**
  * Recovers the shard, starts the events model, and returns the result of `build`. `build` must be
- * synchronous; see StartingLease. If any step fails, `parts` are closed.
+ * synchronous; see StartupLeaseOverride. If any step fails, `parts` are closed.
  */
 export async function startShard<T>(
-  parts: EngineParts,
-  build: (running: RunningParts) => T,
+  parts: EngineDependencies,
+  build: (running: StartedShard) => T,
 ): Promise<T> {
   try {
     return await recoverAndBuild(parts, build);
   } catch (error) {
-    await closeEngineParts(parts);
+    await closeEngineDependencies(parts);
     throw error;
   }
 }
 
 async function recoverAndBuild<T>(
-  parts: EngineParts,
-  build: (running: RunningParts) => T,
+  parts: EngineDependencies,
+  build: (running: StartedShard) => T,
 ): Promise<T> {
   const { metrics, clock, leading } = parts;
   warnIfClockBehind(parts);
   const started = clock.monotonic();
-  const leadership = leading && new StartingLease(leading.leadership);
-  const shard = await Shard.open({ ...shardOptions(parts), leadership });
+  const leadership = leading && new StartupLeaseOverride(leading.leadership);
+  const shard = await Shard.open({ ...buildShardOptions(parts), leadership });
   metrics.observe("recovery", clock.monotonic() - started);
   const start = (): T => {
     parts.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
     const fireLag = new DeliveryLagStats();
-    const model = openEvents(shard, parts, fireLag);
+    const model = createEventsModel(shard, parts, fireLag);
     model.start();
     return build({ shard, model, fireLag });
   };
@@ -61,9 +61,13 @@ async function recoverAndBuild<T>(
 }
 
 /** Opens read-only views of a follower's rows, with a clock that fires no timers. */
-export function followShard({ rows, clock: queryClock, ...given }: FollowerEngineParts): {
-  parts: EngineParts;
-  running: RunningParts;
+export function openFollowerShard({
+  rows,
+  clock: queryClock,
+  ...given
+}: FollowerEngineDependencies): {
+  parts: EngineDependencies;
+  running: StartedShard;
 } {
   const clock = new TimerlessClock(queryClock);
   const log = new FollowerLog(rows);
@@ -72,7 +76,7 @@ export function followShard({ rows, clock: queryClock, ...given }: FollowerEngin
   const parts = { ...given, ...none, clock, queryClock, log, isBaseLent: true };
   const shard = FollowerShard.follow(rows, clock);
   const fireLag = new DeliveryLagStats();
-  const model = openEvents(shard, parts, fireLag);
+  const model = createEventsModel(shard, parts, fireLag);
   model.rebuild(shard.tip);
   const keysShard = FollowerShard.follow(rows, clock);
   return { parts, running: { shard, model, fireLag, keysShard } };

@@ -8,7 +8,7 @@ import { openReplica } from "../../shard/replica.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { Engine } from "../engine.ts";
 import { noMetrics } from "../common/metrics.ts";
-import { engineSettings } from "../common/settings.ts";
+import { resolveEngineSettings } from "../common/settings.ts";
 
 test("Engine.start() succeeds with an overdue lease, but replies only after its renewal", async () => {
   const base = openMemoryTree(new MemoryTreeStorage());
@@ -20,7 +20,7 @@ test("Engine.start() succeeds with an overdue lease, but replies only after its 
     leading: { epoch: epoch(1), replica, leadership, othersNeedFrom: () => logIndex(1) },
     clock: new SimulatedClock(),
     random: new SeededRandom(1),
-    settings: engineSettings({}),
+    settings: resolveEngineSettings({}),
     metrics: noMetrics,
     warn: assert.fail,
     release: async () => {},

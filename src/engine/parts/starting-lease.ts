@@ -5,7 +5,7 @@
  */
 import type { Leadership } from "../../shard/shard-options.ts";
 
-export class StartingLease implements Leadership {
+export class StartupLeaseOverride implements Leadership {
   readonly #lease: Leadership;
   #isStarting = false;
 

@@ -4,18 +4,18 @@ import fc from "fast-check";
 import { isCronosError } from "../../base/errors.ts";
 import { withFooter, withoutFooter } from "../../models/keys/rdb/payload-footer.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
-import { dumpLibraries, sourcesInDump } from "./function-dump.ts";
+import { dumpLibraries, librarySourcesInDump } from "./function-dump.ts";
 
-test("sourcesInDump() reads a dump back, and reads or rejects a changed one", () => {
+test("librarySourcesInDump() reads a dump back, and reads or rejects a changed one", () => {
   const lists = fc.array(fc.string(), { minLength: 1 });
   fc.assert(
     fc.property(lists, fc.nat(), fc.nat(255), (sources, at, byte) => {
       const payload = dumpLibraries(sources);
-      assert.deepEqual(sourcesInDump(payload), sources);
+      assert.deepEqual(librarySourcesInDump(payload), sources);
       const body = withoutFooter(payload);
       body[at % body.length] = byte;
       try {
-        sourcesInDump(withFooter(new RdbOutput().raw(body), 10));
+        librarySourcesInDump(withFooter(new RdbOutput().raw(body), 10));
       } catch (error) {
         assert.ok(isCronosError(error) && error.kind === "request", String(error));
       }

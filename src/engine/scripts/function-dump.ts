@@ -18,7 +18,7 @@ export function dumpLibraries(sources: readonly string[]): Buffer {
   return withFooter(out, RDB_VERSION);
 }
 
-export function sourcesInDump(payload: Buffer): string[] {
+export function librarySourcesInDump(payload: Buffer): string[] {
   // The reader cannot detect the end of its input, so RDB's end-of-file opcode is appended.
   const bytes = Buffer.concat([withoutFooter(payload), Buffer.of(END)]);
   return Array.from(readPartsFromBuffer(bytes, readSources()), (source) => keyFromBytes(source));

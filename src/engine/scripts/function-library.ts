@@ -15,7 +15,12 @@ import { toText } from "../../lua/runtime/numbers.ts";
 import { LuaError, lazyPerRun } from "../../lua/runtime/state.ts";
 import { isFunction, noValues, readOnlyTable, Table } from "../../lua/runtime/values.ts";
 import type { Closure, NativeFunction, CallResults, Value } from "../../lua/runtime/values.ts";
-import { throwRedisError, loadTimeRedisFields, redisFields, redisState } from "./redis-library.ts";
+import {
+  throwRedisError,
+  loadTimeRedisLuaMembers,
+  redisLuaMembers,
+  currentRedisLuaState,
+} from "./redis-library.ts";
 import { errorTextOf, invalidScriptError, knownScriptFlags } from "./script.ts";
 
 /** Names are limited in length because they are part of row keys. */
@@ -49,10 +54,10 @@ interface Registration {
 const registry = lazyPerRun<{ open?: Map<string, Registration> | undefined }>(() => ({}));
 
 const loadingGlobals = strictTable({
-  redis: strictTable({ ...loadTimeRedisFields, register_function: register }),
+  redis: strictTable({ ...loadTimeRedisLuaMembers, register_function: register }),
 });
 const callingGlobals = createGlobals({
-  redis: readOnlyTable({ ...redisFields, register_function: register }),
+  redis: readOnlyTable({ ...redisLuaMembers, register_function: register }),
 });
 
 /**
@@ -80,7 +85,7 @@ export function compileLibrary(source: string, globals = callingGlobals): Closur
 /** Returns a native function that instantiates the library afresh and calls the named function. */
 export function functionEntryPoint(topLevel: Closure, name: string): NativeFunction {
   return (args) => {
-    const redis = redisState();
+    const redis = currentRedisLuaState();
     const { warn } = redis;
     // Disable logging, because top-level code should log only during FUNCTION LOAD, not on every
     // call.

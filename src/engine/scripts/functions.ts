@@ -16,7 +16,7 @@ import {
 import type { FunctionRow, LibraryRow, LoadPolicy } from "./function-rows.ts";
 import type { Script } from "./script.ts";
 
-export interface LuaFunctionsParts {
+export interface LuaFunctionsDependencies {
   /** Returns the newest state, including the session's running operation. */
   rows(session: Session): ReadView;
   /** Runs Lua within the limits of scripts. */
@@ -29,14 +29,14 @@ interface Compiled {
 }
 
 export class LuaFunctions {
-  readonly #parts: LuaFunctionsParts;
+  readonly #parts: LuaFunctionsDependencies;
   /**
    * Compiled libraries are keyed by SHA-1, so an entry never goes stale on a change or rollback.
    */
   readonly #cache = new Map<string, Compiled>();
   #cachedBytes = 0;
 
-  constructor(parts: LuaFunctionsParts) {
+  constructor(parts: LuaFunctionsDependencies) {
     this.#parts = parts;
   }
 

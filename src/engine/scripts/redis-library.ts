@@ -38,12 +38,12 @@ interface RedisState {
   version: 2 | 3;
 }
 
-export const redisState = lazyPerRun<RedisState>(() => {
+export const currentRedisLuaState = lazyPerRun<RedisState>(() => {
   return { host: undefined, warn: undefined, version: 2 };
 });
 
 /** The members of `redis` that are available while a function library is being loaded. */
-export const loadTimeRedisFields = {
+export const loadTimeRedisLuaMembers = {
   log,
   LOG_DEBUG: 0,
   LOG_VERBOSE: 1,
@@ -53,8 +53,8 @@ export const loadTimeRedisFields = {
   REDIS_VERSION_NUM: 0x07_00_0f,
 };
 
-export const redisFields: Readonly<Record<string, Value>> = {
-  ...loadTimeRedisFields,
+export const redisLuaMembers: Readonly<Record<string, Value>> = {
+  ...loadTimeRedisLuaMembers,
   call: (args) => {
     const reply = callCommand(args);
     if (reply instanceof Table && reply.get("err") !== undefined) throw new LuaError(reply);
@@ -64,7 +64,7 @@ export const redisFields: Readonly<Record<string, Value>> = {
   acl_check_cmd: (args) => {
     const words = wordsOf(args);
     if (words instanceof Table) throw new LuaError(words);
-    const isAllowed = must(redisState().host).mayCall(words);
+    const isAllowed = must(currentRedisLuaState().host).mayCall(words);
     return isAllowed ?? throwRedisError("Invalid command passed to redis.acl_check_cmd()");
   },
   error_reply: (args) => withText(args, errorReply),
@@ -80,7 +80,7 @@ export const redisFields: Readonly<Record<string, Value>> = {
     if (args.length !== 1) throwRedisError("redis.setresp() requires one argument.");
     const version = toNumber(args[0]);
     if (version !== 2 && version !== 3) throwRedisError("RESP version must be 2 or 3.");
-    redisState().version = version;
+    currentRedisLuaState().version = version;
     return noValues;
   },
   // The following are no-ops, because every write is replicated and there is no debugger.
@@ -116,7 +116,7 @@ export function throwRedisError(message: string): never {
 function callCommand(args: Value[]): Value {
   const words = wordsOf(args);
   if (words instanceof Table) return words;
-  const { host, version } = redisState();
+  const { host, version } = currentRedisLuaState();
   const reply = must(host).call(words, version);
   checkDeadline();
   return reply;
@@ -169,6 +169,6 @@ function log([first, ...parts]: Arguments): CallResults {
   chargeSteps(COMMAND_STEPS * parts.length);
   requireStackSpace();
   const text = parts.flatMap((part) => toText(part)?.slice(0, LOGGED_BYTES_MAX) ?? []).join(" ");
-  redisState().warn?.(Buffer.from(text.slice(0, LOGGED_BYTES_MAX), "latin1").toString());
+  currentRedisLuaState().warn?.(Buffer.from(text.slice(0, LOGGED_BYTES_MAX), "latin1").toString());
   return noValues;
 }

@@ -10,7 +10,7 @@ import { toText } from "../../lua/runtime/numbers.ts";
 import { LuaError } from "../../lua/runtime/state.ts";
 import { firstResult, readOnlyTable, Table } from "../../lua/runtime/values.ts";
 import type { Closure, NativeFunction, Value } from "../../lua/runtime/values.ts";
-import { errorCountedField, redisFields } from "./redis-library.ts";
+import { errorCountedField, redisLuaMembers } from "./redis-library.ts";
 
 export const knownScriptFlags: readonly string[] = [
   "no-writes",
@@ -19,7 +19,7 @@ export const knownScriptFlags: readonly string[] = [
   "no-cluster",
   "allow-cross-slot-keys",
 ];
-const redis = readOnlyTable(redisFields);
+const redis = readOnlyTable(redisLuaMembers);
 const noArguments = new Table();
 const globals = createGlobals({ redis, KEYS: noArguments, ARGV: noArguments });
 

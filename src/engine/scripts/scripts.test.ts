@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { engineSettings } from "../common/settings.ts";
+import { resolveEngineSettings } from "../common/settings.ts";
 import type { ScriptHost } from "./redis-library.ts";
-import { Scripts } from "./scripts.ts";
+import { LuaScripts } from "./scripts.ts";
 
 test("run() needs no protocol, repeats with its seed, and leaves stack to the host", async (t) => {
   const { engine } = await memoryEngine();
@@ -22,7 +22,9 @@ test("run() needs no protocol, repeats with its seed, and leaves stack to the ho
   assert.equal(run(drawing, String), run(drawing, String));
   assert.notEqual(run(drawing, String), run(drawing, String, 2));
 
-  scripts.changeSettings(engineSettings({ scriptDepthMax: 20_000, scriptTimeoutMs: 600_000 }));
+  scripts.changeSettings(
+    resolveEngineSettings({ scriptDepthMax: 20_000, scriptTimeoutMs: 600_000 }),
+  );
   let unfinished = 0;
   const descend = (levels: number): number => (levels === 0 ? 0 : 1 + descend(levels - 1));
   const deepCommand = (): number => {
@@ -41,8 +43,8 @@ test("run() logs a script that exceeds slowMs, and lets it finish", async (t) =>
   t.after(() => engine.close());
   const session = engine.openSession();
   const warn = t.mock.fn((_: string) => {});
-  const parts = { clock, warn, random: new SeededRandom(1), settings: engineSettings({}) };
-  const scripts = new Scripts(engine.shardParts.shard, parts);
+  const parts = { clock, warn, random: new SeededRandom(1), settings: resolveEngineSettings({}) };
+  const scripts = new LuaScripts(engine.shardParts.shard, parts);
   let now = 0;
   t.mock.method(clock, "monotonic", () => now);
   const host = { call: () => (now += 20), mayCall: () => true };

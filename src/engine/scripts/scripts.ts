@@ -18,7 +18,7 @@ import { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { Session } from "../sessions/session.ts";
 import { LuaFunctions } from "./functions.ts";
-import { redisState, sha1Hex } from "./redis-library.ts";
+import { currentRedisLuaState, sha1Hex } from "./redis-library.ts";
 import type { ScriptHost } from "./redis-library.ts";
 import {
   evaluatedScripts,
@@ -33,7 +33,7 @@ import type { Script } from "./script.ts";
 const CACHED_SCRIPTS_MAX = 1_000;
 const SHA_LENGTH = 40;
 
-export interface ScriptsParts {
+export interface LuaScriptsDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly settings: EngineSettings;
@@ -70,7 +70,7 @@ interface Cached {
   isStored: boolean;
 }
 
-export class Scripts {
+export class LuaScripts {
   /** Sends a source to remember() on the other shards. It is set only with several shards. */
   share: ((source: string) => void) | undefined;
   /** Runs that take longer than this are logged. 0 disables the log. */
@@ -79,7 +79,7 @@ export class Scripts {
     rows: (session) => this.#rows(session),
     limited: (work) => {
       return this.#limited(0, () => {
-        redisState().warn = this.#warn;
+        currentRedisLuaState().warn = this.#warn;
         return work();
       });
     },
@@ -98,7 +98,7 @@ export class Scripts {
   /** The most recently compiled script, kept to avoid hashing its source twice for one EVAL. */
   #last: Script | undefined;
 
-  constructor(shard: Shard, parts: ScriptsParts) {
+  constructor(shard: Shard, parts: LuaScriptsDependencies) {
     const warnings = new ThrottledWarnings(parts);
     this.#warnings = warnings;
     this.#shard = shard;
@@ -186,7 +186,7 @@ export class Scripts {
   call<T>(run: ScriptRun<T>): T {
     const { script, keys, args, host, convert, seed = this.#random.below(2 ** 31) } = run;
     const work = (): T => {
-      const redis = redisState();
+      const redis = currentRedisLuaState();
       redis.host = host;
       redis.warn = this.#warn;
       return convert(this.#timed(script, keys, args), redis.version);

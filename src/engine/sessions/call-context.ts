@@ -14,7 +14,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { Interruptions } from "./interruptions.ts";
+import type { InterruptibleOperations } from "./interruptions.ts";
 import { NamespaceLookup } from "./namespace-lookup.ts";
 import type { SessionState } from "./session-state.ts";
 
@@ -26,16 +26,16 @@ const revealing: ReadonlySet<ErrorCode> = new Set([
   "OUT_OF_RANGE",
 ]);
 
-export interface DurableState {
+export interface DurableSnapshot {
   readonly view: ReadView;
   /** The last log record that the view contains. */
   readonly index: number;
 }
 
-export interface CallBinding {
+export interface CallContextOptions {
   readonly namespace: NamespaceLookup;
   readonly transaction: InteractiveTransaction | undefined;
-  readonly snapshot?: DurableState;
+  readonly snapshot?: DurableSnapshot;
   /** The value of SessionState.resets when the call started. */
   readonly resets: number;
   /** The call started after its session was closed, so it must not write. */
@@ -46,11 +46,11 @@ export class CallContext {
   /** The call's transaction, which may have ended. If undefined, each write commits by itself. */
   readonly transaction: InteractiveTransaction | undefined;
   readonly #state: SessionState;
-  readonly #binding: CallBinding;
+  readonly #binding: CallContextOptions;
   /** The last result of inNamespace(), so that a loop resolves its namespace only once. */
   #sibling: CallContext | undefined;
 
-  constructor(state: SessionState, binding: CallBinding) {
+  constructor(state: SessionState, binding: CallContextOptions) {
     this.transaction = binding.transaction;
     this.#state = state;
     this.#binding = binding;
@@ -81,7 +81,7 @@ export class CallContext {
   }
 
   /** The context for a read of an earlier durable state. The caller releases the snapshot. */
-  atSnapshot(snapshot: DurableState): CallContext {
+  atSnapshot(snapshot: DurableSnapshot): CallContext {
     return new CallContext(this.#state, { ...this.#binding, snapshot });
   }
 
@@ -100,7 +100,7 @@ export class CallContext {
     return this.#state.namespaces;
   }
 
-  get interruptions(): Interruptions {
+  get interruptions(): InterruptibleOperations {
     return this.#state.interruptions;
   }
 
@@ -194,12 +194,14 @@ export class CallContext {
     return this.#state.visibility.pending;
   }
 
-  /** Makes all writes so far visible to the session. See Visibility.seeNewest(). */
+  /** Makes all writes so far visible to the session. See SessionReadVisibility.seeNewest(). */
   seeNewest(): void {
     this.#state.visibility.seeNewest();
   }
 
-  /** Waits until the session's reads and writes are durable. See Visibility.settled(). */
+  /**
+   * Waits until the session's reads and writes are durable. See SessionReadVisibility.settled().
+   */
   settled(): Promise<void> | undefined {
     return this.#state.visibility.settled();
   }

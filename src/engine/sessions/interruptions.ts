@@ -5,9 +5,9 @@
 import { mqlError } from "../../mql/mql-error.ts";
 
 /** The instance that owns newly started operations while claiming() runs. */
-const claim: { by: Interruptions | undefined } = { by: undefined };
+const claim: { by: InterruptibleOperations | undefined } = { by: undefined };
 
-export class Interruptions {
+export class InterruptibleOperations {
   readonly #running = new Set<{ isInterrupted: boolean; readonly pass?: () => void }>();
 
   get hasOperations(): boolean {

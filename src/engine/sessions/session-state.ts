@@ -6,16 +6,16 @@ import type { WallTimeMs } from "../../base/ids.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
+import type { ExpectedNamespace } from "../keys/assumed-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import { Interruptions } from "./interruptions.ts";
-import { Visibility } from "./visibility.ts";
+import { InterruptibleOperations } from "./interruptions.ts";
+import { SessionReadVisibility } from "./visibility.ts";
 
 export class SessionState {
   readonly shard: Shard;
   readonly namespaces: NamespacesService;
-  readonly visibility: Visibility;
-  readonly interruptions = new Interruptions();
+  readonly visibility: SessionReadVisibility;
+  readonly interruptions = new InterruptibleOperations();
   /** The atomic operation that is running. It is synchronous, so no other call can see it. */
   operation: Transaction | undefined;
   /** The time at which the running script began. */
@@ -24,7 +24,7 @@ export class SessionState {
    * With several shards, a namespace that was resolved elsewhere and replaces the lookup in the
    * local store. See assumed-namespace.ts.
    */
-  assumed: AssumedNamespace | undefined;
+  assumed: ExpectedNamespace | undefined;
   /** The path of each namespace that the transaction has taken from `assumed`, by namespace id. */
   readonly assumedPaths = new Map<number, string>();
   /** The names of the namespaces that the transaction has used, for messages about conflicts. */
@@ -35,7 +35,7 @@ export class SessionState {
   constructor(shard: Shard, namespaces: NamespacesService) {
     this.shard = shard;
     this.namespaces = namespaces;
-    this.visibility = new Visibility(shard);
+    this.visibility = new SessionReadVisibility(shard);
   }
 
   /** The state with the writes of all sessions, including those of the running operation. */

@@ -8,7 +8,7 @@ import {
   findOutcome,
   recordCommitted,
   findOutcomeOrAbort,
-  TOKEN_ROWS_BYTES,
+  TOKEN_OVERHEAD_BYTES,
 } from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -24,7 +24,7 @@ import { describeRow } from "../common/row-name.ts";
 import type { CallContext } from "./call-context.ts";
 import type { SessionState } from "./session-state.ts";
 
-interface SessionTransactionsParts {
+interface SessionTransactionsDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly namespaces: NamespacesService;
@@ -40,13 +40,13 @@ interface OwningSession {
 }
 
 export class SessionTransactions {
-  readonly #parts: SessionTransactionsParts;
+  readonly #parts: SessionTransactionsDependencies;
   readonly #session: OwningSession;
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
   #failed: TransactionFootprint | undefined;
 
-  constructor(parts: SessionTransactionsParts, session: OwningSession, state: SessionState) {
+  constructor(parts: SessionTransactionsDependencies, session: OwningSession, state: SessionState) {
     this.#parts = parts;
     this.#session = session;
     this.#state = state;
@@ -116,7 +116,7 @@ export class SessionTransactions {
     this.#session.useTransaction(undefined);
     try {
       if (token !== undefined && transaction.hasWrites) {
-        transaction.atCommit((tx) => void recordCommitted(tx, token), TOKEN_ROWS_BYTES);
+        transaction.atCommit((tx) => void recordCommitted(tx, token), TOKEN_OVERHEAD_BYTES);
       }
       return await transaction.commit(through);
     } catch (error) {

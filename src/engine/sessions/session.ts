@@ -19,7 +19,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { requireLiveNamespace } from "../keys/assumed-namespace.ts";
-import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
+import type { ExpectedNamespace } from "../keys/assumed-namespace.ts";
 import type { KeyWaiters } from "../keys/key-waiters.ts";
 import type { SharedKeyState } from "../keys/shared-key-state.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -113,11 +113,11 @@ export class Session {
   }
 
   /** The namespace to use instead of a local lookup. See SessionState.assumed. */
-  get assumed(): AssumedNamespace | undefined {
+  get assumed(): ExpectedNamespace | undefined {
     return this.#state.assumed;
   }
 
-  set assumed(namespace: AssumedNamespace | undefined) {
+  set assumed(namespace: ExpectedNamespace | undefined) {
     this.#state.assumed = namespace;
   }
 

@@ -22,7 +22,9 @@ const reservedNames = new Set([
 ]);
 
 /** Validates the headers and lowercases their names. Throws INVALID_ARGUMENT if any is invalid. */
-export function customHeaders(given: Readonly<Record<string, string>>): Record<string, string> {
+export function normalizeCustomHeaders(
+  given: Readonly<Record<string, string>>,
+): Record<string, string> {
   const entries = Object.entries(given);
   if (entries.length > HEADERS_MAX || entries.flat().join("").length > CHARACTERS_MAX) {
     const expected = `at most ${HEADERS_MAX} headers with ${CHARACTERS_MAX} characters in total`;

@@ -7,7 +7,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EventDelivery } from "../events/events-api.ts";
 import { messageId, signedHeaders } from "./signature.ts";
-import { tracedPost } from "./traced-post.ts";
+import { postWithTraceContext } from "./traced-post.ts";
 import type { WebhookSender, WebhookResponse, WebhookRow } from "./webhook.ts";
 
 /** The longest wait that a receiver can ask for. */
@@ -50,7 +50,7 @@ export async function postEvent(event: EventDelivery, posting: WebhookContext): 
   let delayMs: number | undefined;
   try {
     const post = { url: new URL(row.url), headers, body, timeoutMs, signal };
-    const answer = await tracedPost(outbound, post, meta);
+    const answer = await postWithTraceContext(outbound, post, meta);
     if (answer.status >= 200 && answer.status < 300) return;
     status = answer.status;
     error = errorOf(answer);

@@ -7,7 +7,7 @@ import type { TraceCarrier } from "../../ports/trace-context.ts";
 import { inSpan, isTracing } from "../../ports/tracing.ts";
 import type { WebhookSender, WebhookPost, WebhookResponse } from "./webhook.ts";
 
-export function tracedPost(
+export function postWithTraceContext(
   outbound: WebhookSender,
   post: WebhookPost,
   meta: TraceCarrier,

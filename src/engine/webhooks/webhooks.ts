@@ -20,14 +20,14 @@ import {
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { bindingUser, backgroundWorkDenial } from "../operations/binding-permissions.ts";
+import { bindingRunAsUser, backgroundWorkDenial } from "../operations/binding-permissions.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import { consumerAccessRequests } from "../operations/guarded-events.ts";
 import type { Account, Users } from "../auth/users.ts";
 import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import type { EventsApi, EventWorker } from "../events/events-api.ts";
 import { MonitorViewer } from "../monitor/viewer.ts";
-import { customHeaders } from "./custom-headers.ts";
+import { normalizeCustomHeaders } from "./custom-headers.ts";
 import { postEvent } from "./post-event.ts";
 import type { WebhookContext } from "./post-event.ts";
 import { checkSecret, newSecret } from "./signature.ts";
@@ -43,7 +43,7 @@ const OLD_SECRET_MS = 86_400_000;
  */
 const CLOSE_MS = 5000;
 
-export interface WebhooksParts {
+export interface WebhooksDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
@@ -63,13 +63,13 @@ export interface WebhookCaller {
   readonly account: Account | undefined;
 }
 
-export interface GroupName {
+export interface TopicAndGroup {
   readonly topic: string;
   readonly group: string;
 }
 
 /** Identifies a webhook by its namespace, topic and group. */
-export interface WebhookRef extends GroupName {
+export interface WebhookRef extends TopicAndGroup {
   readonly namespaceId: number;
 }
 
@@ -104,7 +104,7 @@ export class Webhooks {
    * The store in use. With several shards, it is replaced by one that routes to each topic's shard.
    */
   store = this.localStore;
-  readonly #parts: WebhooksParts;
+  readonly #parts: WebhooksDependencies;
   /**
    * The running workers, keyed by group id and definition, so that a change restarts the worker.
    */
@@ -118,7 +118,7 @@ export class Webhooks {
   /** The id of the topic that is about to move to another shard. */
   #leaving: number | undefined;
 
-  constructor(parts: WebhooksParts) {
+  constructor(parts: WebhooksDependencies) {
     this.#parts = parts;
     parts.users.onChange(() => this.#reconcileSoon());
     parts.model.consumers.onGroupEnded = () => this.#reconcileSoon();
@@ -170,7 +170,11 @@ export class Webhooks {
   }
 
   /** Creates the group if it is new, and sets or changes its webhook. */
-  async put(caller: WebhookCaller, name: GroupName, request: WebhookRequest): Promise<WebhookInfo> {
+  async put(
+    caller: WebhookCaller,
+    name: TopicAndGroup,
+    request: WebhookRequest,
+  ): Promise<WebhookInfo> {
     const { namespace, account } = caller;
     const viewer = this.#allowedToChange(caller, name);
     if (account !== undefined) {
@@ -180,14 +184,14 @@ export class Webhooks {
     const refusal = this.#hostRefusal(parseWebhookUrl(request.url));
     if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `Webhook: ${refusal}`);
     if (request.secret !== undefined) checkSecret(request.secret);
-    const headers = request.headers && customHeaders(request.headers);
+    const headers = request.headers && normalizeCustomHeaders(request.headers);
     await this.#parts.eventsOf(namespace).createGroup(name.group, name.topic);
-    const checked = { ...request, headers, user: bindingUser(account) };
+    const checked = { ...request, headers, user: bindingRunAsUser(account) };
     return this.store.put({ ...name, namespaceId: viewer.namespaceId }, checked);
   }
 
   /** Deletes a group's webhook but keeps the group. Resolves to false if it had no webhook. */
-  async delete(caller: WebhookCaller, name: GroupName): Promise<boolean> {
+  async delete(caller: WebhookCaller, name: TopicAndGroup): Promise<boolean> {
     const { namespaceId } = this.#allowedToChange(caller, name);
     return this.store.delete({ ...name, namespaceId });
   }
@@ -234,7 +238,7 @@ export class Webhooks {
     });
   }
 
-  #allowedToChange(caller: WebhookCaller, { topic, group }: GroupName): MonitorViewer {
+  #allowedToChange(caller: WebhookCaller, { topic, group }: TopicAndGroup): MonitorViewer {
     const viewer = this.#viewerOf(caller);
     viewer.require("createGroup", topic);
     checkWellFormed("Group", group);

@@ -1,14 +1,20 @@
 /**
  * Implements defineWorkflow(). The processes that start runs share the definition with the workers.
  */
-import { checkShape, fields, func, number, optional } from "../../engine/common/shape.ts";
+import {
+  checkShape,
+  objectWithFields,
+  functionShape,
+  number,
+  optional,
+} from "../../engine/common/shape.ts";
 import { checkDelay } from "../../engine/events/check-delay.ts";
 import type { Workflow, WorkflowOptions } from "../../engine/library/workflows-api.ts";
 import { schemaShape } from "../job-arguments.ts";
 import type { Flow } from "./flow-api.ts";
 import { checkWorkflowName } from "./run-record.ts";
 
-const workflowOptions = fields<WorkflowOptions<unknown>>({
+const workflowOptions = objectWithFields<WorkflowOptions<unknown>>({
   schema: schemaShape,
   retentionMs: optional(number),
 });
@@ -20,7 +26,7 @@ export function defineWorkflow<In = void, Out = void>(
   options: WorkflowOptions<In> = {},
 ): Workflow<In, Out> {
   checkWorkflowName(name);
-  checkShape(func, run, "defineWorkflow() run");
+  checkShape(functionShape, run, "defineWorkflow() run");
   checkShape(workflowOptions, options, "defineWorkflow() options");
   if (options.retentionMs !== undefined) checkDelay("Workflow retentionMs", options.retentionMs);
   return Object.freeze({ ...options, name, run });

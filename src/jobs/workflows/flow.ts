@@ -1,7 +1,14 @@
 /** Implements Flow: checks the arguments of a step, and describes it for the execution. */
 import { createHash } from "node:crypto";
 import { types } from "node:util";
-import { checkShape, fields, func, number, optional, text } from "../../engine/common/shape.ts";
+import {
+  checkShape,
+  objectWithFields,
+  functionShape,
+  number,
+  optional,
+  text,
+} from "../../engine/common/shape.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import { checkDelay } from "../../engine/events/check-delay.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
@@ -32,7 +39,10 @@ export interface FlowHost {
   request<T>(planOf: () => StepPlan): Promise<T>;
 }
 
-const waitOptions = fields<WaitOptions>({ timeoutMs: optional(number), name: optional(text) });
+const waitOptions = objectWithFields<WaitOptions>({
+  timeoutMs: optional(number),
+  name: optional(text),
+});
 
 export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
   const after = (field: string, ms: number): number => {
@@ -96,7 +106,7 @@ export function stepIdempotencyKey({ workflow, id }: RunRef, step: string): stri
 }
 
 function checked(plan: StepPlan & { readonly kind: "step" | "transact" }): StepPlan {
-  checkShape(func, plan.run, `flow.${plan.kind}() run`);
+  checkShape(functionShape, plan.run, `flow.${plan.kind}() run`);
   checkShape(retryPolicy, plan.retry, `flow.${plan.kind}() retry`);
   return plan;
 }

@@ -1,10 +1,10 @@
 /** Implements `db.workflows` and `tx.workflows`. */
 import { must } from "../../base/assert.ts";
-import { pageLimit } from "../../engine/common/page.ts";
+import { resolvePageLimit } from "../../engine/common/page.ts";
 import {
   checkShape,
-  fields,
-  func,
+  objectWithFields,
+  functionShape,
   number,
   oneOf,
   optional,
@@ -35,12 +35,12 @@ import type { RunRecord, RunRef } from "./run-record.ts";
 import { checkWorkflowName, workflowStorageName } from "./run-record.ts";
 import { startWorkflowWorker } from "./workflow-worker.ts";
 
-const workOptions = fields<Pick<JobWorkOptions, "concurrency" | "onFailure">>({
+const workOptions = objectWithFields<Pick<JobWorkOptions, "concurrency" | "onFailure">>({
   concurrency: optional(number),
-  onFailure: optional(func),
+  onFailure: optional(functionShape),
 });
 
-const runQuery = fields<WorkflowRunQuery>({
+const runQuery = objectWithFields<WorkflowRunQuery>({
   state: optional(oneOf(["running", "waiting", "completed", "failed", "cancelled"])),
   limit: optional(positiveInt32),
   after: optional(text),
@@ -114,7 +114,7 @@ function runRef(workflow: WorkflowRef, id: string): RunRef {
 
 async function listRuns(store: JobStore, workflow: string, query: WorkflowRunQuery) {
   const { state, after = "" } = query;
-  const limit = pageLimit(query.limit);
+  const limit = resolvePageLimit(query.limit);
   const projection = { state: 1, createdAt: 1, finishedAt: 1, error: 1 } as const;
   const filter = { _id: { $gt: after }, ...(state && { state }) };
   const runs = store.data().bucket<RunRecord>(workflowStorageName({ workflow }));

@@ -28,7 +28,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 export const TOKEN_RETENTION_MS = 3_600_000;
 export const TOKEN_BYTES_MAX = 64;
 /** The approximate number of bytes that a transaction writes for its token. */
-export const TOKEN_ROWS_BYTES = 256;
+export const TOKEN_OVERHEAD_BYTES = 256;
 /** The maximum number of expired outcomes that each write removes. */
 const REMOVED_AT_ONCE = 4;
 

@@ -5,7 +5,7 @@ import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
 import { findKeysFaults } from "./check-keys.ts";
 import { countFields, listFields, setFields } from "./hashes.ts";
 import { countKeys, putKeyCounts } from "./keys.ts";
-import { getString, setString, setStringIf } from "./strings.ts";
+import { getString, setString, setStringWithOptions } from "./strings.ts";
 
 const value = Buffer.from("v");
 /** An expiry time that the test never reaches. */
@@ -27,7 +27,8 @@ async function filled(): Promise<KeysFixture> {
       });
     }
     setString(tx, keys, { key: "s", value });
-    for (const key of ["timed", `${long}2`]) setStringIf(tx, keys, { key, value, expiry: EXPIRY });
+    for (const key of ["timed", `${long}2`])
+      setStringWithOptions(tx, keys, { key, value, expiry: EXPIRY });
   });
   return db;
 }

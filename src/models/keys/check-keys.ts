@@ -19,7 +19,7 @@ import {
   collectionId,
   hashFieldCount,
   headerExpiry,
-  headerKey,
+  keyNameFromHeader,
   headerType,
   COLLECTION_ID_BYTES,
   keyTypes,
@@ -28,8 +28,8 @@ import { keyTypeInfoOfHeader } from "./key-types.ts";
 import { countKeys, countKeysWithExpiry, putKeyCounts } from "./keys.ts";
 import type { KeyCounts } from "./keys.ts";
 import {
-  countPrefix,
-  countPrefixEnd,
+  keyCountPrefix,
+  keyCountPrefixEnd,
   elementRowPrefix,
   fieldRowPrefix,
   headerRowPrefix,
@@ -62,7 +62,7 @@ export function* findKeysFaults(
 ): Generator<KeysFault, void> {
   const owned = new OwnedPrefixes(arriving);
   const counts = new Map<number, KeyCounts>();
-  for (const [row] of view.range(countPrefix, countPrefixEnd)) {
+  for (const [row] of view.range(keyCountPrefix, keyCountPrefixEnd)) {
     counts.set(readKeyU32(row, NAMESPACE_AT), { keys: 0, timed: 0 });
   }
   for (const [row, header] of view.range(headerRowPrefix, keyAfterPrefix(headerRowPrefix))) {
@@ -74,7 +74,7 @@ export function* findKeysFaults(
     if (keyTypeInfoOfHeader(header).rowsBy === "id") {
       const { space, tail } = found;
       owned.add(space.elements + collectionId(header));
-      const stored = { space, key: headerKey(tail, header), header: Buffer.from(header) };
+      const stored = { space, key: keyNameFromHeader(tail, header), header: Buffer.from(header) };
       const fault = checkCollection(view, stored);
       if (fault !== undefined) yield collectionFault(found, fault);
       if (fault?.isEmptied === true) continue;
@@ -121,7 +121,7 @@ function oneStep(repair: (tx: Transaction) => void): RepairSteps {
 }
 
 function expiryRow({ space, tail, header }: FoundKey): Key {
-  return space.expiry(headerKey(tail, header), headerExpiry(header));
+  return space.expiry(keyNameFromHeader(tail, header), headerExpiry(header));
 }
 
 function wrongFields(found: FoundKey, fields: number): KeysFault {

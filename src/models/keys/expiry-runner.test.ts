@@ -8,7 +8,7 @@ import { setFields } from "./hashes.ts";
 import { countKeys, countKeysWithExpiry } from "./keys.ts";
 import type { KeyContext } from "./keys.ts";
 import { expiryPrefix, expiryPrefixEnd } from "./rows.ts";
-import { getString, setString, setStringIf } from "./strings.ts";
+import { getString, setString, setStringWithOptions } from "./strings.ts";
 
 const value = Buffer.from("v");
 
@@ -16,8 +16,8 @@ test("ExpiryRunner: removes expired keys that are never read", async () => {
   const db = await keysFixture();
   const now = db.clock.now();
   db.run((tx, keys) => {
-    setStringIf(tx, keys, { key: "late", value, expiry: now + 500 });
-    setStringIf(tx, keys, { key: "soon", value, expiry: now + 100 });
+    setStringWithOptions(tx, keys, { key: "late", value, expiry: now + 500 });
+    setStringWithOptions(tx, keys, { key: "soon", value, expiry: now + 100 });
     setFields(tx, keys, { key: "hash", fields: [["f", value]] });
     expireKey(tx, keys, { key: "hash", expiresAt: now + 100, condition: {} });
   });
@@ -34,8 +34,8 @@ test("ExpiryRunner: keeps a key whose expiry was removed", async () => {
   const db = await keysFixture();
   const now = db.clock.now();
   const key = "k";
-  db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: now + 100 }));
-  db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: "none" }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: now + 100 }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: "none" }));
   await db.pass(200);
   assert.ok(getString(db.shard.tip, db.context(), key) !== undefined);
 });
@@ -45,7 +45,7 @@ test("ExpiryRunner: works through many keys in batches", async () => {
   const expiry = db.clock.now() + 10;
   const names = Array.from({ length: 1000 }, (_, index) => `k${index}`);
   db.run((tx, keys) => {
-    for (const key of names) setStringIf(tx, keys, { key, value, expiry });
+    for (const key of names) setStringWithOptions(tx, keys, { key, value, expiry });
   });
   await db.pass(10);
   assert.equal(countKeys(db.shard.durable, db.context().space), 0);
@@ -56,11 +56,13 @@ test("ExpiryRunner: works through many keys in batches", async () => {
 test("findHeaderForWrite: treats an expired key as missing and reports the expiry", async () => {
   const db = await keysFixture();
   const key = "k";
-  db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: keys.now + 10 }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: keys.now + 10 }));
   db.clock.step(10);
   assert.equal(getString(db.shard.tip, db.context(), key), undefined);
   const only = "present";
-  const set = db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: "none", only }));
+  const set = db.run((tx, keys) =>
+    setStringWithOptions(tx, keys, { key, value, expiry: "none", only }),
+  );
   assert.equal(set.stored, false);
   assert.equal(countKeys(db.shard.tip, db.context().space), 0);
 });
@@ -84,7 +86,7 @@ test("ExpiryRunner: does not conflict with a transaction that saw the key as exp
   for (const [name, run] of ways) {
     for (const removedFirst of [true, false]) {
       db.run((tx) => removeAllKeys(tx, space));
-      db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: keys.now + 10 }));
+      db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: keys.now + 10 }));
       await db.shard.tipDurable();
       const transaction = db.shard.begin();
       if (removedFirst) await db.pass(10);
@@ -104,7 +106,7 @@ test("ExpiryRunner: does not conflict with a transaction that saw the key as exp
 test("ExpiryRunner: is a conflict for a transaction that saw the key", async () => {
   const db = await keysFixture();
   const key = "k";
-  db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: keys.now + 10 }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: keys.now + 10 }));
   await db.shard.tipDurable();
   const transaction = db.shard.begin();
   assert.ok(getString(transaction, db.context(), key) !== undefined);
@@ -131,11 +133,13 @@ test("removeAllKeys: in a transaction, only later writes count as keys", async (
 
 test("ExpiryRunner: expires a key set by a transaction, even if others expired meanwhile", async () => {
   const db = await keysFixture();
-  db.run((tx, keys) => setStringIf(tx, keys, { key: "early", value, expiry: keys.now + 10 }));
+  db.run((tx, keys) =>
+    setStringWithOptions(tx, keys, { key: "early", value, expiry: keys.now + 10 }),
+  );
   await db.shard.tipDurable();
   const transaction = db.shard.begin();
   const keys = db.context();
-  setStringIf(transaction, keys, { key: "late", value, expiry: keys.now + 20 });
+  setStringWithOptions(transaction, keys, { key: "late", value, expiry: keys.now + 20 });
   await db.pass(10);
   await transaction.commit();
   await db.pass(10);
@@ -145,13 +149,13 @@ test("ExpiryRunner: expires a key set by a transaction, even if others expired m
 test("ExpiryRunner: expires a key that a transaction sets with the expiry of a removed key", async () => {
   const db = await keysFixture();
   db.run((tx, keys) => {
-    setStringIf(tx, keys, { key: "early", value, expiry: keys.now + 10 });
-    setStringIf(tx, keys, { key: "late", value, expiry: keys.now + 20 });
+    setStringWithOptions(tx, keys, { key: "early", value, expiry: keys.now + 10 });
+    setStringWithOptions(tx, keys, { key: "late", value, expiry: keys.now + 20 });
   });
   await db.shard.tipDurable();
   const transaction = db.shard.begin();
   const keys = db.context();
-  setStringIf(transaction, keys, { key: "late", value, expiry: keys.now + 20 });
+  setStringWithOptions(transaction, keys, { key: "late", value, expiry: keys.now + 20 });
   db.run((tx, now) => deleteKey(tx, now, "late"));
   await db.pass(10);
   await transaction.commit();

@@ -9,7 +9,7 @@ import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { firstExpiry, removeExpired } from "./generic.ts";
-import type { ExpiryScan } from "./generic.ts";
+import type { ExpiryBatchResult } from "./generic.ts";
 import type { KeyContext } from "./keys.ts";
 
 /** The maximum number of keys removed in one operation, so that the event loop is not blocked. */
@@ -95,7 +95,7 @@ export class ExpiryRunner {
   async #removeBatch(): Promise<void> {
     const { clock, contextOf, execute } = this.#options;
     const now = clock.now();
-    await execute((tx): ExpiryScan => {
+    await execute((tx): ExpiryBatchResult => {
       const scan = removeExpired(tx, {
         now,
         limit: BATCH_KEYS,

@@ -16,7 +16,7 @@ import {
 import { getField, setFields } from "./hashes.ts";
 import { countKeys } from "./keys.ts";
 import { Keyspace } from "./rows.ts";
-import { getString, setString, setStringIf } from "./strings.ts";
+import { getString, setString, setStringWithOptions } from "./strings.ts";
 
 const value = Buffer.from("v");
 
@@ -60,7 +60,7 @@ test("removeAllKeys clears one namespace, and removeKeysEverywhere clears all", 
 test("removeAllKeys: a leftover expiry row does not affect a new key", async () => {
   const db = await keysFixture();
   const key = "k";
-  db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: keys.now + 100 }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: keys.now + 100 }));
   db.run((tx, keys) => removeAllKeys(tx, keys.space));
   db.run((tx, keys) => setString(tx, keys, { key, value }));
   await db.pass(200);

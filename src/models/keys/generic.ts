@@ -11,14 +11,14 @@ import {
   headerBodyOffset,
   hashFieldCount,
   headerExpiry,
-  headerKey,
+  keyNameFromHeader,
   headerType,
   keyTypes,
   stringValue,
   writeCollectionBody,
 } from "./header.ts";
 import type { KeyType } from "./header.ts";
-import { KeyError, noSuchKey } from "./key-error.ts";
+import { KeyError, noSuchKeyMessage } from "./key-error.ts";
 import { elementsPrefix, keyTypeInfoOfHeader } from "./key-types.ts";
 import { isInt64Text } from "./numbers.ts";
 import type { KeyContext } from "./keys.ts";
@@ -35,8 +35,8 @@ import {
   removeKey,
 } from "./keys.ts";
 import {
-  countPrefix,
-  countPrefixEnd,
+  keyCountPrefix,
+  keyCountPrefixEnd,
   expiryPrefix,
   expiryPrefixEnd,
   keysPrefix,
@@ -125,7 +125,7 @@ export function renameKey(
 ): boolean {
   const { from, to, onlyIfAbsent } = names;
   const row = findHeaderForWrite(tx, keys, from);
-  if (row === undefined) throw new KeyError(noSuchKey);
+  if (row === undefined) throw new KeyError(noSuchKeyMessage);
   if (from === to) return !onlyIfAbsent;
   if (onlyIfAbsent && findHeaderForWrite(tx, keys, to) !== undefined) return false;
   if (keyTypeInfoOfHeader(row).rowsBy === "name") {
@@ -199,7 +199,7 @@ export function listKeys(
     if (seen++ >= page.limit) return { keys: listed, next: tail };
     const expiry = headerExpiry(value);
     if (expiry !== 0 && expiry <= keys.now) continue;
-    listed.push({ key: headerKey(tail, value), type: headerType(value) });
+    listed.push({ key: keyNameFromHeader(tail, value), type: headerType(value) });
   }
   return { keys: listed, next: undefined };
 }
@@ -216,7 +216,7 @@ export function removeAllKeys(tx: Transaction, space: Keyspace): void {
 /** Implements FLUSHALL. Removes every key of every namespace. */
 export function removeKeysEverywhere(tx: Transaction): void {
   tx.deleteRange(keysPrefix, keysPrefixEnd);
-  tx.deleteRange(countPrefix, countPrefixEnd);
+  tx.deleteRange(keyCountPrefix, keyCountPrefixEnd);
 }
 
 /** The number of consecutive keys from which randomKey() picks uniformly. */
@@ -261,7 +261,7 @@ function randomCursor(view: ReadView, space: Keyspace, random: Random): Key {
 }
 
 /** The result of one batch of background expiry. */
-export interface ExpiryScan {
+export interface ExpiryBatchResult {
   /** The number of expiry rows that were processed. */
   readonly seen: number;
   /** The time at which the next key expires, or undefined if no key has an expiry. */
@@ -276,7 +276,7 @@ export function removeExpired(
     readonly limit: number;
     readonly contextOf: (namespaceId: number) => KeyContext;
   },
-): ExpiryScan {
+): ExpiryBatchResult {
   const { now, limit, contextOf } = options;
   const rows: Key[] = [];
   let next: number | undefined;
@@ -294,7 +294,7 @@ export function removeExpired(
     // Skip the stale expiry rows that FLUSHDB leaves, whose keys are missing or were recreated with
     // another expiry.
     if (header === undefined || headerExpiry(header) !== due) continue;
-    const key = headerKey(tail, header);
+    const key = keyNameFromHeader(tail, header);
     removeKey(tx, keys, { key, row: header });
     notifyKeyChanged(tx, keys, { event: "expired", key });
   }
@@ -313,7 +313,7 @@ export function firstExpiry(view: ReadView): number | undefined {
  * Returns the stored size of a key, including its row keys, or undefined if it does not exist. The
  * size of its elements is estimated from the first `samples` rows.
  */
-export function bytesOfKey(
+export function estimateKeyBytes(
   view: ReadView,
   keys: KeyContext,
   { key, samples }: { readonly key: Key; readonly samples: number },

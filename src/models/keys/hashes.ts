@@ -11,7 +11,12 @@ import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowExistsEvenIfCorrupt } from "./damaged-key.ts";
 import { hashFieldCount, keyTypes } from "./header.ts";
-import { KeyError, hashNotFloat, hashNotInteger, incrementOverflow } from "./key-error.ts";
+import {
+  KeyError,
+  hashNotFloatMessage,
+  hashNotIntegerMessage,
+  incrementOverflowMessage,
+} from "./key-error.ts";
 import type { KeyContext } from "./keys.ts";
 import {
   notifyKeyChanged,
@@ -37,7 +42,7 @@ const staysAbsent: RowPrecondition = { holds: (row) => row === undefined, mend: 
 const staysPresent: RowPrecondition = { holds: (row) => row !== undefined, mend: () => {} };
 
 /** A field and its value. */
-export type Field = readonly [name: Key, value: Buffer];
+export type HashField = readonly [name: Key, value: Buffer];
 
 /** Implements HGET. */
 export function getField(
@@ -70,12 +75,12 @@ export function listFields(
   view: ReadView,
   keys: KeyContext,
   page: { readonly key: Key; readonly after?: Key; readonly limit?: number },
-): Field[] {
+): HashField[] {
   const { key, after, limit = Number.POSITIVE_INFINITY } = page;
   if (hashHeader(view, keys, key) === undefined) return [];
   const prefix = keys.space.hashFields(key);
   const start = after === undefined ? prefix : `${prefix}${shortenLongName(after)}\x00`;
-  const fields: Field[] = [];
+  const fields: HashField[] = [];
   for (const [row, value] of view.range(start, keyAfterPrefix(prefix))) {
     if (fields.length >= limit) break;
     fields.push([fieldName(row.slice(prefix.length), value), fieldValue(value)]);
@@ -162,8 +167,8 @@ export function incrementField(
   { key, name, by }: { readonly key: Key; readonly name: Key; readonly by: bigint },
 ): bigint {
   const field = fieldForWrite(tx, keys, { key, name });
-  const value = parseInt64(field.value ?? zero, hashNotInteger) + by;
-  if (!isInt64(value)) throw new KeyError(incrementOverflow);
+  const value = parseInt64(field.value ?? zero, hashNotIntegerMessage) + by;
+  if (!isInt64(value)) throw new KeyError(incrementOverflowMessage);
   storeIncrement(tx, keys, { field, value: int64Text(value), event: "hincrby" });
   return value;
 }
@@ -175,7 +180,7 @@ export function incrementFieldFloat(
   { key, name, by }: { readonly key: Key; readonly name: Key; readonly by: LongDouble },
 ): string {
   const field = fieldForWrite(tx, keys, { key, name });
-  const text = formatLongDoubleSum(parseLongDouble(field.value ?? zero, hashNotFloat), by);
+  const text = formatLongDoubleSum(parseLongDouble(field.value ?? zero, hashNotFloatMessage), by);
   storeIncrement(tx, keys, { field, value: Buffer.from(text, "latin1"), event: "hincrbyfloat" });
   return text;
 }

@@ -68,7 +68,7 @@ export function writeCollectionBody(row: Buffer, count: number, id: Key): void {
  * Returns the full name of a key, which is in the header if it is long. `tail` is the row key's
  * suffix.
  */
-export function headerKey(tail: Key, row: Uint8Array): Key {
+export function keyNameFromHeader(tail: Key, row: Uint8Array): Key {
   if (((row[0] as number) & LONG) === 0) return tail;
   const bytes = asBuffer(row);
   const start = FIXED_BYTES + 4;

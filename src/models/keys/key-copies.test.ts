@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { must } from "../../base/assert.ts";
-import { readKeyCopy, replaceKey } from "./key-copies.ts";
+import { readKeyForTransfer, replaceKey } from "./key-copies.ts";
 import { countKeys, countKeysWithExpiry } from "./keys.ts";
 import { expiryPrefixEnd } from "./rows.ts";
 
@@ -20,8 +20,11 @@ test("replaceKey() restores a key with its expiry and count, without notificatio
   const target = to.openSession();
   const { space } = source.keys();
   const header = must(source.view().get(space.header(key)));
-  assert.equal(readKeyCopy(source.view(), space, { key, header, bytesMax: 1 }).fields.length, 1);
-  const copy = readKeyCopy(source.view(), space, { key, header });
+  assert.equal(
+    readKeyForTransfer(source.view(), space, { key, header, bytesMax: 1 }).fields.length,
+    1,
+  );
+  const copy = readKeyForTransfer(source.view(), space, { key, header });
   target.write((tx) => replaceKey(tx, target.keys(), { key, copy }));
   assert.deepEqual(await to.keys.hash.getAll(key), await from.keys.hash.getAll(key));
   assert.deepEqual(

@@ -15,17 +15,17 @@ import type { Keyspace } from "./rows.ts";
 /** An element row: the part of its row key after elementsPrefix(), and its value. */
 export type ElementRow = readonly [tail: Key, value: Uint8Array];
 
-export interface KeyCopy {
+export interface KeyTransferData {
   readonly header: Uint8Array;
   readonly fields: readonly ElementRow[];
 }
 
 /** Copies a key's header and up to about `bytesMax` bytes of its element rows. */
-export function readKeyCopy(
+export function readKeyForTransfer(
   view: ReadView,
   space: Keyspace,
   { key, header, bytesMax }: { key: Key; header: Uint8Array; bytesMax?: number },
-): KeyCopy {
+): KeyTransferData {
   const prefix = elementsPrefix(space, key, header);
   const fields = prefix === undefined ? [] : readElementRows(view, prefix, { bytesMax });
   return { header: Buffer.from(header), fields };
@@ -54,7 +54,7 @@ export function readElementRows(
 export function replaceKey(
   tx: Transaction,
   { space, now, watcher }: KeyContext,
-  { key, copy }: { readonly key: Key; readonly copy: KeyCopy | undefined },
+  { key, copy }: { readonly key: Key; readonly copy: KeyTransferData | undefined },
 ): void {
   const keys = { space, now, watcher: withoutNotifications(watcher) };
   const row = tx.get(space.header(key));

@@ -22,24 +22,24 @@ export class WrongTypeError extends KeyError {
   readonly expected: string;
 
   constructor(found: string, expected: string) {
-    super(wrongType);
+    super(wrongTypeMessage);
     this.found = found;
     this.expected = expected;
   }
 }
 
-export const wrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";
-export const notInteger = "ERR value is not an integer or out of range";
-export const notFloat = "ERR value is not a valid float";
-export const incrementOverflow = "ERR increment or decrement would overflow";
-export const decrementOverflow = "ERR decrement would overflow";
-export const incrementNaN = "ERR increment would produce NaN or Infinity";
-export const incrementOfNaN = "ERR value is NaN or Infinity";
-export const hashNotInteger = "ERR hash value is not an integer";
-export const hashNotFloat = "ERR hash value is not a float";
-export const stringTooLong = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
-export const offsetOutOfRange = "ERR offset is out of range";
-export const noSuchKey = "ERR no such key";
+export const wrongTypeMessage = "WRONGTYPE Operation against a key holding the wrong kind of value";
+export const notIntegerMessage = "ERR value is not an integer or out of range";
+export const notFloatMessage = "ERR value is not a valid float";
+export const incrementOverflowMessage = "ERR increment or decrement would overflow";
+export const decrementOverflowMessage = "ERR decrement would overflow";
+export const nonFiniteResultMessage = "ERR increment would produce NaN or Infinity";
+export const nonFiniteValueMessage = "ERR value is NaN or Infinity";
+export const hashNotIntegerMessage = "ERR hash value is not an integer";
+export const hashNotFloatMessage = "ERR hash value is not a float";
+export const stringTooLongMessage = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+export const offsetOutOfRangeMessage = "ERR offset is out of range";
+export const noSuchKeyMessage = "ERR no such key";
 
 /** The maximum size of a string value, chosen to fit comfortably into one log record. */
 export const STRING_BYTES_MAX = 16 * 1024 * 1024;

@@ -5,7 +5,7 @@
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { headerExpiry, headerKey } from "./header.ts";
+import { headerExpiry, keyNameFromHeader } from "./header.ts";
 import type { KeyTypeName } from "./header.ts";
 import { keyTypeInfoOfHeader } from "./key-types.ts";
 import type { Keyspace } from "./rows.ts";
@@ -30,14 +30,14 @@ export interface ListedKey {
   readonly expiresAt?: number;
 }
 
-export interface KeyScan {
+export interface KeyPrefixScan {
   readonly space: Keyspace;
   /** The wall-clock time, which is used to skip expired keys. */
   readonly now: number;
   readonly prefix: Key;
 }
 
-export interface KeySlice {
+export interface KeyScanProgress {
   /** The number of rows scanned. */
   readonly scanned: number;
   /** The cursor for the next slice, or undefined if there are no more keys with the prefix. */
@@ -61,9 +61,9 @@ export function scanCursorForPrefix(prefix: Key): Key {
  */
 export function scanKeySlice(
   view: ReadView,
-  { space, now, prefix }: KeyScan,
+  { space, now, prefix }: KeyPrefixScan,
   { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
-): KeySlice {
+): KeyScanProgress {
   const start = scanCursorForPrefix(prefix);
   const end = keyAfterPrefix(space.headers + start) as Key;
   const begin = space.headers + (from > start ? from : start);
@@ -99,7 +99,7 @@ export function prefixThroughSeparator(key: Key, prefix: Key, separator: Key): K
  */
 export function findNearestKey(
   view: ReadView,
-  { space, now, prefix }: KeyScan,
+  { space, now, prefix }: KeyPrefixScan,
   { reverse, isWanted }: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
 ): Key | undefined {
   const at = space.headers + scanCursorForPrefix(prefix);
@@ -120,7 +120,7 @@ function listedKey(place: Key, row: Uint8Array, now: number): ListedKey | undefi
   if (expiresAt !== 0 && expiresAt <= now) return undefined;
   const { name, size } = keyTypeInfoOfHeader(row);
   return {
-    key: headerKey(place, row),
+    key: keyNameFromHeader(place, row),
     type: name,
     size: size(row),
     ...(expiresAt === 0 ? {} : { expiresAt }),

@@ -6,7 +6,7 @@
 import { keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
-import { countPrefix, expiryPrefix, fieldRowPrefix, headerRowPrefix } from "./rows.ts";
+import { keyCountPrefix, expiryPrefix, fieldRowPrefix, headerRowPrefix } from "./rows.ts";
 
 /** Where the namespace's id ends in a row key. */
 const NAMESPACE_END = 6;
@@ -18,7 +18,7 @@ export class AffectedKeyCollector implements WriteSink {
   /** A sink for rows that were read. Reading the key count makes the reader depend on all keys. */
   readonly reads: WriteSink = {
     put: (row) => this.reads.delete(row),
-    delete: (row) => (row.startsWith(countPrefix) ? (this.names = undefined) : this.put(row)),
+    delete: (row) => (row.startsWith(keyCountPrefix) ? (this.names = undefined) : this.put(row)),
     deleteRange: (start, end) => this.deleteRange(start, end),
   };
 

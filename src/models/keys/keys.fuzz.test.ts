@@ -20,9 +20,9 @@ import {
   typeOfKey,
 } from "./generic.ts";
 import { deleteFields, listFields, setFields } from "./hashes.ts";
-import { headerExpiry, headerKey, headerType, keyTypes } from "./header.ts";
+import { headerExpiry, keyNameFromHeader, headerType, keyTypes } from "./header.ts";
 import { countKeys } from "./keys.ts";
-import { appendString, getString, setStringIf } from "./strings.ts";
+import { appendString, getString, setStringWithOptions } from "./strings.ts";
 
 const long = "x".repeat(950);
 const names = ["a", "a\0", "a\0\u0001", "b", "", `${long}1`, `${long}2`, long.slice(0, 900)];
@@ -45,7 +45,7 @@ class Pair {
     const expiry = life === 0 ? 0 : this.#now + life;
     this.#model.set(key, { content: value, expiry });
     const set = { key, value: Buffer.from(value), expiry: life === 0 ? "none" : expiry } as const;
-    this.real.run((tx, keys) => setStringIf(tx, keys, set));
+    this.real.run((tx, keys) => setStringWithOptions(tx, keys, set));
   }
 
   append(key: string, value: string): void {
@@ -151,7 +151,7 @@ class Pair {
     for (const [row, value] of tip.range(space.headers, space.headersEnd)) {
       headers++;
       const tail = row.slice(space.headers.length);
-      const key = headerKey(tail, value);
+      const key = keyNameFromHeader(tail, value);
       assert.ok(names.includes(key));
       const expiry = headerExpiry(value);
       if (expiry !== 0) assert.ok(tip.get(space.expiry(key, expiry)) !== undefined);

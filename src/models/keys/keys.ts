@@ -15,7 +15,7 @@ import { headerExpiry, headerSize, headerType, writeHeaderStart } from "./header
 import type { KeyAndType, KeyType } from "./header.ts";
 import { WrongTypeError } from "./key-error.ts";
 import { elementsPrefix, keyTypeInfo, keyTypeInfoOfHeader } from "./key-types.ts";
-import { countPrefix, countPrefixEnd } from "./rows.ts";
+import { keyCountPrefix, keyCountPrefixEnd } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
 /** A change to a key that has become durable. */
@@ -100,11 +100,14 @@ export function readHeader(
   key: Key,
 ): Uint8Array | undefined {
   const row = findHeader(view, keys, key);
-  countRead(keys, row);
+  recordHitOrMiss(keys, row);
   return row;
 }
 
-export function countRead({ watcher: { reads } }: KeyContext, row: Uint8Array | undefined): void {
+export function recordHitOrMiss(
+  { watcher: { reads } }: KeyContext,
+  row: Uint8Array | undefined,
+): void {
   if (row === undefined) reads.misses++;
   else reads.hits++;
 }
@@ -362,7 +365,7 @@ export function countKeys(view: ReadView, space: Keyspace): number {
 
 /** Returns the total number of keys in all namespaces. */
 export function countAllKeys(view: ReadView): number {
-  const counts = Array.from(view.range(countPrefix, countPrefixEnd), ([, row]) =>
+  const counts = Array.from(view.range(keyCountPrefix, keyCountPrefixEnd), ([, row]) =>
     decodeKeyCounts(row),
   );
   return counts.reduce((sum, { keys }) => sum + keys, 0);

@@ -5,7 +5,7 @@
  *
  * INCRBYFLOAT and HINCRBYFLOAT read decimal text, add, and write up to 17 decimals.
  */
-import { KeyError, incrementNaN, notFloat } from "./key-error.ts";
+import { KeyError, nonFiniteResultMessage, notFloatMessage } from "./key-error.ts";
 
 /** mantissa × 2^exponent; a mantissa of at most 64 bits. */
 export interface LongDouble {
@@ -27,7 +27,7 @@ const TEXT_BYTES_MAX = 5 * 1024;
  */
 export function parseLongDouble(
   text: Uint8Array,
-  error: string = notFloat,
+  error: string = notFloatMessage,
 ): LongDouble | "infinite" {
   if (text.length > TEXT_BYTES_MAX) throw new KeyError(error);
   const word = Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString("latin1");
@@ -88,7 +88,7 @@ export function formatLongDoubleSum(
   b: LongDouble | "infinite",
 ): string {
   const sum = a === "infinite" || b === "infinite" ? undefined : addLongDoubles(a, b);
-  if (sum === undefined) throw new KeyError(incrementNaN);
+  if (sum === undefined) throw new KeyError(nonFiniteResultMessage);
   return formatLongDouble(sum);
 }
 

@@ -8,21 +8,21 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
 import type { Random } from "../../ports/random.ts";
-import { ResultLimit } from "./result-limit.ts";
+import { ResultSizeLimiter } from "./result-limit.ts";
 
-export const LONG_MEMBER_BYTES = 1800;
+export const LONG_MEMBER_BYTES_MIN = 1800;
 /** Drawing one random member costs about as much as reading this many members in order. */
 const DRAW_ROWS = 32;
 
 const noBytes = new Uint8Array(0);
 
 export function memberKeySuffix(member: Key): Key {
-  if (member.length < LONG_MEMBER_BYTES) return member;
-  return member.slice(0, LONG_MEMBER_BYTES) + sha256(member);
+  if (member.length < LONG_MEMBER_BYTES_MIN) return member;
+  return member.slice(0, LONG_MEMBER_BYTES_MIN) + sha256(member);
 }
 
 export function memberRowValue(member: Key): Uint8Array {
-  return member.length < LONG_MEMBER_BYTES ? noBytes : keyToBytes(member);
+  return member.length < LONG_MEMBER_BYTES_MIN ? noBytes : keyToBytes(member);
 }
 
 export function decodeMember(tail: Key, value: Uint8Array): Key {
@@ -44,7 +44,7 @@ export interface SampleSource<T> {
 export function randomSample<T>(from: SampleSource<T>, count: number, random: Random): T[] {
   const wanted = count < 0 ? -count : Math.min(count, from.size);
   const counted =
-    (limit = new ResultLimit()) =>
+    (limit = new ResultSizeLimiter()) =>
     (item: T): T => {
       limit.add(from.memberOf(item).length);
       return item;

@@ -3,7 +3,7 @@
  * numbers are in long-double.ts.
  */
 import { isInt64 } from "../../base/bigints.ts";
-import { KeyError, notInteger } from "./key-error.ts";
+import { KeyError, notIntegerMessage } from "./key-error.ts";
 
 /** Returns whether the text is a 64-bit integer in canonical form. */
 export function isInt64Text(text: Uint8Array): boolean {
@@ -24,7 +24,7 @@ export function int64Text(value: bigint): Uint8Array {
 /**
  * Parses a canonical integer (no spaces, plus sign or leading zeros). Throws a KeyError otherwise.
  */
-export function parseInt64(text: Uint8Array, error: string = notInteger): bigint {
+export function parseInt64(text: Uint8Array, error: string = notIntegerMessage): bigint {
   const length = text.length;
   if (length === 0 || length > 20) throw new KeyError(error);
   let at = 0;

@@ -10,7 +10,7 @@ import { keyAfterPrefix, keyBytes, readKeyU32 } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { findExpiry } from "./damaged-key.ts";
 import { headerSize, keyTypes, writeHeaderStart } from "./header.ts";
-import { Keyspace, LONG_NAME_BYTES, rowKinds } from "./rows.ts";
+import { Keyspace, SHORTENED_NAME_BYTES, rowKinds } from "./rows.ts";
 
 const COUNT_BYTES = 12;
 const FIELD_COUNT_BYTES = 4;
@@ -25,7 +25,7 @@ function rebuildHeader(view: ReadView, row: Key): Uint8Array | undefined {
   const space = new Keyspace(readKeyU32(row, 2));
   const key = row.slice(space.headers.length);
   // A long key cannot be rebuilt, because only the header had its full name.
-  if (key.length >= LONG_NAME_BYTES) return undefined;
+  if (key.length >= SHORTENED_NAME_BYTES) return undefined;
   const fields = space.fields + keyBytes(key);
   let count = 0;
   for (const _ of view.range(fields, keyAfterPrefix(fields))) count++;

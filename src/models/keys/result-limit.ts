@@ -5,7 +5,7 @@ const RESULT_BYTES_MAX = 512 * 1024 * 1024;
 /** The approximate heap overhead of one element's object. */
 const ELEMENT_OVERHEAD_BYTES = 128;
 
-export class ResultLimit {
+export class ResultSizeLimiter {
   #bytes = 0;
 
   /** Counts one element of `bytes` bytes. Throws TOO_LARGE if the result exceeds the limit. */

@@ -20,7 +20,7 @@
  *
  * Integers are big-endian in row keys and little-endian in values. A key or field name that is too
  * long for a row key is replaced there by its first bytes and its SHA-256. The result has exactly
- * LONG_NAME_BYTES bytes, so it cannot collide with a short name.
+ * SHORTENED_NAME_BYTES bytes, so it cannot collide with a short name.
  */
 import type { Key } from "../../base/key.ts";
 import {
@@ -36,8 +36,8 @@ import {
 import { sha256 } from "../../base/sha256.ts";
 
 const kind = (number: number): Key => `K${keyU8(number)}`;
-export const countPrefix: Key = kind(0);
-export const countPrefixEnd: Key = kind(1);
+export const keyCountPrefix: Key = kind(0);
+export const keyCountPrefixEnd: Key = kind(1);
 export const headerRowPrefix: Key = kind(1);
 export const fieldRowPrefix: Key = kind(2);
 export const expiryPrefix: Key = kind(3);
@@ -45,7 +45,7 @@ export const expiryPrefixEnd: Key = kind(4);
 export const elementRowPrefix: Key = kind(4);
 /** The row key prefix of each kind of row. */
 export const rowKinds = {
-  count: countPrefix,
+  count: keyCountPrefix,
   header: headerRowPrefix,
   field: fieldRowPrefix,
   expiry: expiryPrefix,
@@ -59,7 +59,7 @@ export const keysPrefixEnd = keyAfterPrefix(keysPrefix);
  * The length to which long key and field names are shortened in row keys. Shorter names are
  * unchanged.
  */
-export const LONG_NAME_BYTES = 900;
+export const SHORTENED_NAME_BYTES = 900;
 const HASH_BYTES = 32;
 
 /** The keyspace of one namespace: its prefixes, built once. */
@@ -80,7 +80,7 @@ export class Keyspace {
   constructor(namespaceId: number) {
     this.namespaceId = namespaceId;
     this.#namespace = keyU32(namespaceId);
-    this.countKey = countPrefix + this.#namespace;
+    this.countKey = keyCountPrefix + this.#namespace;
     this.headers = headerRowPrefix + this.#namespace;
     this.#lastHeader = this.headers;
     this.headersEnd = keyAfterPrefix(this.headers) as Key;
@@ -133,11 +133,11 @@ export function readExpiryKey(row: Key): { at: number; namespaceId: number; tail
  * hash.
  */
 export function shortenLongName(text: Key): Key {
-  if (text.length < LONG_NAME_BYTES) return text;
-  return text.slice(0, LONG_NAME_BYTES - HASH_BYTES) + sha256(text);
+  if (text.length < SHORTENED_NAME_BYTES) return text;
+  return text.slice(0, SHORTENED_NAME_BYTES - HASH_BYTES) + sha256(text);
 }
 
 /** Returns whether a key or field name must be shortened in row keys. */
 export function isLongName(text: Key): boolean {
-  return text.length >= LONG_NAME_BYTES;
+  return text.length >= SHORTENED_NAME_BYTES;
 }

@@ -12,7 +12,7 @@ import { KeyError } from "./key-error.ts";
 import { findHeader } from "./keys.ts";
 import type { KeyContext } from "./keys.ts";
 import { List } from "./lists/list.ts";
-import { ResultLimit } from "./result-limit.ts";
+import { ResultSizeLimiter } from "./result-limit.ts";
 import { listMembers, readSet } from "./sets/sets.ts";
 import { parseScore } from "./sorted/scores.ts";
 import { allSortKeys } from "./sorted/sorted-set.ts";
@@ -44,7 +44,7 @@ export function sortElements(view: ReadView, keys: KeyContext, request: SortRequ
   const ordered = isSorted ? sorted(elements, lookup(view, keys, by), request) : elements;
   const getters = (get.length === 0 ? ["#"] : get).map((each) => lookup(view, keys, each));
   const results: Found[] = [];
-  const limit: ResultLimit = new ResultLimit();
+  const limit: ResultSizeLimiter = new ResultSizeLimiter();
   let skipped = 0;
   let taken = 0;
   for (const element of ordered) {
@@ -62,7 +62,7 @@ export function sortElements(view: ReadView, keys: KeyContext, request: SortRequ
 /**
  * Implements SORT … STORE, which replaces `key` with a list of the results. Returns their number.
  */
-export function storeSort(
+export function sortAndStore(
   tx: Transaction,
   keys: KeyContext,
   { request, key }: { readonly request: SortRequest; readonly key: Key },
@@ -102,7 +102,7 @@ function sorted(
   weigh: (element: Key) => Found,
   { isAlphabetic, isDescending }: SortRequest,
 ): Key[] {
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   const items = Array.from(elements, (element) => {
     const weight = weigh(element);
     limit.add(element.length + (weight?.length ?? 0));

@@ -14,7 +14,7 @@ import {
   overwriteString,
   setAllIfAbsent,
   setString,
-  setStringIf,
+  setStringWithOptions,
   substring,
 } from "./strings.ts";
 
@@ -27,7 +27,7 @@ test("setString: replaces a hash and all its fields", async () => {
   db.run((tx, keys) => setString(tx, keys, { key, value: bytes("text") }));
   assert.equal(getString(db.shard.tip, db.context(), key)?.toString(), "text");
   assert.throws(() => getField(db.shard.tip, db.context(), { key, name: "f" }), /WRONGTYPE/);
-  db.run((tx, keys) => setStringIf(tx, keys, { key, value: bytes("v"), expiry: 1 }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value: bytes("v"), expiry: 1 }));
   db.run((tx, keys) => setFields(tx, keys, { key, fields: [["g", bytes("2")]] }));
   assert.equal(getField(db.shard.tip, db.context(), { key, name: "f" }), undefined);
   assert.equal(countKeys(db.shard.tip, db.context().space), 1);
@@ -47,14 +47,14 @@ test("setString: a string that is too long is refused before anything is changed
   });
 });
 
-test("setStringIf: a time that has passed removes the key", async () => {
+test("setStringWithOptions: a time that has passed removes the key", async () => {
   const db = await keysFixture();
   const key = "k";
   const value = bytes("v");
   db.run((tx, keys) => setString(tx, keys, { key, value }));
   const past = db.clock.now() - 1;
   const set = db.run((tx, keys) =>
-    setStringIf(tx, keys, { key, value, expiry: past, wantsOld: true }),
+    setStringWithOptions(tx, keys, { key, value, expiry: past, wantsOld: true }),
   );
   assert.deepEqual([set.stored, set.old?.toString()], [true, "v"]);
   assert.equal(countKeys(db.shard.tip, db.context().space), 0);
@@ -64,7 +64,7 @@ test("appendString, incrementString: keep the expiry", async () => {
   const db = await keysFixture();
   const key = "k";
   const expiry = db.clock.now() + 1000;
-  db.run((tx, keys) => setStringIf(tx, keys, { key, value: bytes("1"), expiry }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value: bytes("1"), expiry }));
   db.run((tx, keys) => appendString(tx, keys, { key, value: bytes("2") }));
   assert.equal(
     db.run((tx, keys) => incrementString(tx, keys, { key, by: 30n })),
@@ -78,7 +78,7 @@ test("appendString, incrementString: keep the expiry", async () => {
 test("setAllIfAbsent: an expired key is absent", async () => {
   const db = await keysFixture();
   const value = bytes("v");
-  db.run((tx, keys) => setStringIf(tx, keys, { key: "a", value, expiry: keys.now + 5 }));
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key: "a", value, expiry: keys.now + 5 }));
   const pairs = [
     ["a", value],
     ["b", value],

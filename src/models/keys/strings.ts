@@ -12,14 +12,14 @@ import {
   KeyLimitError,
   REDIS_STRING_BYTES_MAX,
   STRING_BYTES_MAX,
-  incrementOverflow,
-  offsetOutOfRange,
-  stringTooLong,
+  incrementOverflowMessage,
+  offsetOutOfRangeMessage,
+  stringTooLongMessage,
 } from "./key-error.ts";
 import type { KeyContext, NewExpiry, WriteDependency } from "./keys.ts";
 import {
   notifyKeyChanged,
-  countRead,
+  recordHitOrMiss,
   findHeaderWithDependency,
   findHeaderForWrite,
   putExpiry,
@@ -91,7 +91,7 @@ export function setString(
 }
 
 /** Implements SET with its options. */
-export function setStringIf(
+export function setStringWithOptions(
   tx: Transaction,
   keys: KeyContext,
   set: SetOptions & { readonly key: Key; readonly value: Uint8Array },
@@ -135,7 +135,7 @@ export function getAndExpire(
   { key, expiry }: { readonly key: Key; readonly expiry: NewExpiry },
 ): Buffer | undefined {
   const row = findHeaderForWrite(tx, keys, key);
-  countRead(keys, row);
+  recordHitOrMiss(keys, row);
   if (row === undefined) return undefined;
   requireType(row, keyTypes.string);
   const value = stringValue(row);
@@ -155,7 +155,7 @@ export function getAndExpire(
 /** Implements GETDEL. */
 export function getAndDelete(tx: Transaction, keys: KeyContext, key: Key): Buffer | undefined {
   const row = findHeaderForWrite(tx, keys, key);
-  countRead(keys, row);
+  recordHitOrMiss(keys, row);
   if (row === undefined) return undefined;
   requireType(row, keyTypes.string);
   removeKey(tx, keys, { key, row });
@@ -210,7 +210,7 @@ export function overwriteString(
   write: { readonly key: Key; readonly offset: number; readonly value: Uint8Array },
 ): number {
   const { key, offset, value } = write;
-  if (offset < 0) throw new KeyError(offsetOutOfRange);
+  if (offset < 0) throw new KeyError(offsetOutOfRangeMessage);
   const before = findHeaderForWrite(tx, keys, key);
   requireType(before, keyTypes.string);
   const old = before === undefined ? noBytes : stringValue(before);
@@ -269,7 +269,7 @@ export function incrementString(
   const before = findHeaderForWrite(tx, keys, key);
   requireType(before, keyTypes.string);
   const value = (before === undefined ? 0n : parseInt64(stringValue(before))) + by;
-  if (!isInt64(value)) throw new KeyError(incrementOverflow);
+  if (!isInt64(value)) throw new KeyError(incrementOverflowMessage);
   store(tx, keys, { key, value: int64Text(value), before, expiry: "keep" });
   notifyKeyChanged(tx, keys, { event: "incrby", key });
   return value;
@@ -308,8 +308,8 @@ function store(
 }
 
 function checkLength(length: number): void {
-  if (length > REDIS_STRING_BYTES_MAX) throw new KeyError(stringTooLong);
-  if (length > STRING_BYTES_MAX) throw new KeyLimitError(stringTooLong);
+  if (length > REDIS_STRING_BYTES_MAX) throw new KeyError(stringTooLongMessage);
+  if (length > STRING_BYTES_MAX) throw new KeyLimitError(stringTooLongMessage);
 }
 
 const noBytes = Buffer.alloc(0);

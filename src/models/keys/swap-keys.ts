@@ -6,8 +6,8 @@ import { CronosError } from "../../base/errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { removeAllKeys } from "./generic.ts";
-import { headerKey } from "./header.ts";
-import { readKeyCopy, replaceKey } from "./key-copies.ts";
+import { keyNameFromHeader } from "./header.ts";
+import { readKeyForTransfer, replaceKey } from "./key-copies.ts";
 import type { KeyContext } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 
@@ -30,8 +30,8 @@ export function swapKeys(tx: Transaction, first: KeyContext, second: KeyContext)
 
 function takeAll(tx: Transaction, space: Keyspace) {
   const taken = Array.from(tx.range(space.headers, space.headersEnd), ([row, header]) => {
-    const key = headerKey(row.slice(space.headers.length), header);
-    return { key, copy: readKeyCopy(tx, space, { key, header }) };
+    const key = keyNameFromHeader(row.slice(space.headers.length), header);
+    return { key, copy: readKeyForTransfer(tx, space, { key, header }) };
   });
   removeAllKeys(tx, space);
   return taken;

@@ -18,7 +18,7 @@ import { KeyError } from "./key-error.ts";
 import { countKeys, countKeysWithExpiry } from "./keys.ts";
 import type { KeyContext } from "./keys.ts";
 import { expiryPrefix, readExpiryKey } from "./rows.ts";
-import { appendString, getString, setString, setStringIf } from "./strings.ts";
+import { appendString, getString, setString, setStringWithOptions } from "./strings.ts";
 
 type Command = (tx: Transaction, keys: KeyContext) => unknown;
 /** A command, the time at which it ran, and its reply. */
@@ -35,7 +35,7 @@ const aGoodCommand: fc.Arbitrary<Command> = fc.oneof(
   }),
   fc.tuple(aKey, aValue, aLife).map(([key, value, life]): Command => {
     return (tx, keys) => {
-      setStringIf(tx, keys, { key, value: Buffer.from(value), expiry: keys.now + life });
+      setStringWithOptions(tx, keys, { key, value: Buffer.from(value), expiry: keys.now + life });
     };
   }),
   fc.tuple(aKey, aField, aValue).map(([key, field, value]): Command => {

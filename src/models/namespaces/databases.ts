@@ -13,7 +13,7 @@ export const DATABASE_IDS_START = 2 ** 30;
  * The limit on base namespace ids. It keeps database ids below 2^31, which V8 stores as small
  * integers.
  */
-export const BASE_IDS_END = DATABASE_IDS_START / DATABASE_COUNT;
+export const BASE_NAMESPACE_IDS_END = DATABASE_IDS_START / DATABASE_COUNT;
 
 const mark = "..db";
 const suffix = /\.\.db([1-9]|1[0-5])$/;

@@ -5,13 +5,13 @@
 import { CronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 
-export function noSuchNamespace(path: string): CronosError {
+export function noSuchNamespaceError(path: string): CronosError {
   return error("NOT_FOUND", `No such namespace: '${path}'`, { path, word: "NOSUCHNAMESPACE" });
 }
 
 /** Returns the error for an operation in a missing namespace, with a hint on how to create it. */
-export function missingNamespace(path: string): CronosError {
-  const { code, message: reply, details } = noSuchNamespace(path);
+export function noSuchNamespaceErrorWithHint(path: string): CronosError {
+  const { code, message: reply, details } = noSuchNamespaceError(path);
   const how = `create it with db.namespaces.create(${JSON.stringify(path)}) or NAMESPACE CREATE`;
   return new CronosError(code, `${reply}: ${how}`, { details: { ...details, reply } });
 }
@@ -26,7 +26,7 @@ export function namespaceBeingRemovedError(path: string): CronosError {
   return error("NOT_FOUND", `Namespace '${path}' is being removed`, details);
 }
 
-export function invalidNamespace(path: string, message: string): CronosError {
+export function invalidNamespaceError(path: string, message: string): CronosError {
   return error("INVALID_ARGUMENT", message, { path });
 }
 

@@ -2,7 +2,7 @@
  * Parses namespace paths, which are dot-separated names that start with the top-level namespace.
  */
 import { databaseOfPath } from "./databases.ts";
-import { invalidNamespace } from "./namespace-error.ts";
+import { invalidNamespaceError } from "./namespace-error.ts";
 
 export const DEPTH_MAX = 10;
 /** Longest part of a path, in bytes of UTF-8. */
@@ -16,21 +16,24 @@ export function parsePath(path: string): readonly string[] {
   const names = path.split(".", DEPTH_MAX + 1);
   const shown = path.slice(0, PATH_SHOWN_MAX);
   if (names.includes(reservedName)) {
-    throw invalidNamespace(shown, `Namespace '${shown}' is reserved for internal use`);
+    throw invalidNamespaceError(shown, `Namespace '${shown}' is reserved for internal use`);
   }
   if (databaseOfPath(path) !== 0) {
     const text = `Namespace '${shown}' is a numbered database: expected the path before its '..'`;
-    throw invalidNamespace(shown, text);
+    throw invalidNamespaceError(shown, text);
   }
   if (/\.\.db\d+$/.test(path)) {
     const expected = "expected ..db1 to ..db15; database 0 is the namespace itself";
-    throw invalidNamespace(shown, `Namespace '${shown}' is not a numbered database: ${expected}`);
+    throw invalidNamespaceError(
+      shown,
+      `Namespace '${shown}' is not a numbered database: ${expected}`,
+    );
   }
   if (names.length > DEPTH_MAX) throw namespaceTooDeepError(shown);
   for (const name of names) {
     const bytes = Buffer.byteLength(name);
     if (bytes > 0 && bytes <= NAME_BYTES_MAX) continue;
-    throw invalidNamespace(
+    throw invalidNamespaceError(
       shown,
       `Namespace '${shown}' must have names of 1 to ${NAME_BYTES_MAX} bytes between its dots`,
     );
@@ -39,7 +42,7 @@ export function parsePath(path: string): readonly string[] {
 }
 
 export function namespaceTooDeepError(path: string): Error {
-  return invalidNamespace(
+  return invalidNamespaceError(
     path,
     `Namespace '${path}' exceeds the maximum allowed depth of ${DEPTH_MAX}`,
   );

@@ -12,7 +12,7 @@ import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
-  BASE_IDS_END,
+  BASE_NAMESPACE_IDS_END,
   baseNamespacePath,
   databaseId,
   databaseOfPath,
@@ -20,10 +20,10 @@ import {
 } from "./databases.ts";
 import {
   namespaceBeingRemovedError,
-  invalidNamespace,
-  missingNamespace,
+  invalidNamespaceError,
+  noSuchNamespaceErrorWithHint,
   namespaceExistsError,
-  noSuchNamespace,
+  noSuchNamespaceError,
 } from "./namespace-error.ts";
 import { DEPTH_MAX, parsePath, namespaceTooDeepError } from "./namespace-path.ts";
 import {
@@ -58,7 +58,7 @@ export type NamespaceRowRanges = (namespaceId: number) => readonly RowRange[];
 export function findNamespace(view: ReadView, path: string): number {
   const base = baseNamespacePath(path);
   const found = lookup(view, base, parsePath(base));
-  if (found === undefined) throw missingNamespace(base);
+  if (found === undefined) throw noSuchNamespaceErrorWithHint(base);
   return databaseId(found.id, databaseOfPath(path));
 }
 
@@ -171,10 +171,10 @@ export function moveNamespace(tx: Transaction, from: string, to: string): void {
   const target = parsePath(to);
   refuseDefault(from, "move");
   const row = lookup(tx, from, source);
-  if (row === undefined) throw noSuchNamespace(from);
+  if (row === undefined) throw noSuchNamespaceError(from);
   if (lookup(tx, to, target) !== undefined) throw namespaceExistsError(to);
   if (source.every((name, at) => name === target[at])) {
-    throw invalidNamespace(to, `Cannot move namespace '${from}' into itself: '${to}'`);
+    throw invalidNamespaceError(to, `Cannot move namespace '${from}' into itself: '${to}'`);
   }
   const isDeeper = target.length > source.length;
   if (isDeeper && !fitsInto(tx, row.id, DEPTH_MAX - target.length)) throw namespaceTooDeepError(to);
@@ -190,7 +190,7 @@ export function removeNamespace(tx: Transaction, path: string): void {
   const names = parsePath(path);
   refuseDefault(path, "remove");
   const row = lookup(tx, path, names);
-  if (row === undefined) throw noSuchNamespace(path);
+  if (row === undefined) throw noSuchNamespaceError(path);
   const key = rowKey(tx, names);
   const removed = encodeNamespace({ id: row.id, isRemoved: true });
   tx.put(key, removed);
@@ -214,9 +214,9 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
   const names = parsePath(path);
   refuseDefault(path, "purge");
   const { row, isRemoved } = walk(tx, names);
-  if (row === undefined) throw noSuchNamespace(path);
+  if (row === undefined) throw noSuchNamespaceError(path);
   if (!isRemoved) {
-    throw invalidNamespace(path, `Namespace '${path}' must be logically removed before purge`);
+    throw invalidNamespaceError(path, `Namespace '${path}' must be logically removed before purge`);
   }
   if (purgeBelow(tx, row.id, options) === 0) return false;
   for (const each of idsIncludingDatabases(row.id)) purgeData(tx, each, options);
@@ -258,7 +258,7 @@ function purgeData(tx: Transaction, id: number, { models, onPurge }: PurgeOption
 
 function refuseDefault(path: string, verb: "move" | "remove" | "purge"): void {
   if (path !== globalNamespaceName) return;
-  throw invalidNamespace(path, `Cannot ${verb} the default namespace: '${path}'`);
+  throw invalidNamespaceError(path, `Cannot ${verb} the default namespace: '${path}'`);
 }
 
 /**
@@ -322,8 +322,11 @@ function rowKey(tx: Transaction, names: readonly string[]): Key {
 
 function takeId(tx: Transaction): number {
   const id = nextNamespaceId(tx);
-  if (id >= BASE_IDS_END) {
-    throw new CronosError("OUT_OF_RANGE", `Cannot create more than ${BASE_IDS_END} namespaces`);
+  if (id >= BASE_NAMESPACE_IDS_END) {
+    throw new CronosError(
+      "OUT_OF_RANGE",
+      `Cannot create more than ${BASE_NAMESPACE_IDS_END} namespaces`,
+    );
   }
   tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);
   return id;

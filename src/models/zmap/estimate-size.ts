@@ -8,8 +8,8 @@
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { ZMapKeyspace } from "./rows.ts";
-import { scan } from "./scan.ts";
-import type { ZRange } from "./scan.ts";
+import { scanZMap } from "./scan.ts";
+import type { ZMapKeyRange } from "./scan.ts";
 
 /** The maximum number of entries that are measured. */
 const ENTRIES_MAX = 10_000;
@@ -21,11 +21,11 @@ const POSITION_BYTES = 8;
 const STEP_BYTES = 4096;
 
 /** Estimates the bytes of the keys and values with begin <= key < end, rounded down to 4 KiB. */
-export function estimateSize(view: ReadView, space: ZMapKeyspace, range: ZRange): number {
+export function estimateSize(view: ReadView, space: ZMapKeyspace, range: ZMapKeyRange): number {
   const sample: Key[] = [];
   let bytes = 0;
   let count = 0;
-  for (const { key, value } of scan(view, space, range)) {
+  for (const { key, value } of scanZMap(view, space, range)) {
     bytes += key.length + value.length;
     if (count % SAMPLE_EVERY === 0) sample.push(key);
     if (++count < ENTRIES_MAX) continue;
@@ -57,7 +57,7 @@ function extrapolationFactor(sample: readonly Key[], at: Key, last: Key): number
   return done <= 0 ? 1 : Math.max(1, (place(last) - place(first)) / done);
 }
 
-function lastKey(view: ReadView, space: ZMapKeyspace, range: ZRange): Key | undefined {
-  for (const { key } of scan(view, space, { ...range, reverse: true })) return key;
+function lastKey(view: ReadView, space: ZMapKeyspace, range: ZMapKeyRange): Key | undefined {
+  for (const { key } of scanZMap(view, space, { ...range, reverse: true })) return key;
   return undefined;
 }

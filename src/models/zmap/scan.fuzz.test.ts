@@ -9,9 +9,9 @@ import { RowStore } from "../../../test/support/row-store.ts";
 import type { Key } from "../../base/key.ts";
 import { SHORT_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
 import { keySelectors, selectKey } from "./scan.ts";
-import type { KeySelector, ZRange } from "./scan.ts";
+import type { KeySelector, ZMapKeyRange } from "./scan.ts";
 import { zdel, zdelRange, zget, zgetRange, zset } from "./zmap.ts";
-import type { RangeRead } from "./zmap.ts";
+import type { RangeReadRequest } from "./zmap.ts";
 
 const beginning = "m".repeat(SHORT_KEY_BYTES_MAX - 1);
 const shortKey = fc.string({ unit: fc.constantFrom("a", "b", "\0", "\xff"), maxLength: 3 });
@@ -25,7 +25,7 @@ const aSelector = fc.option(fc.constantFrom(...keySelectors), { nil: undefined }
 type Write =
   | { readonly kind: "set"; readonly key: Key; readonly value: string }
   | { readonly kind: "delete"; readonly key: Key }
-  | ({ readonly kind: "deleteRange" } & ZRange);
+  | ({ readonly kind: "deleteRange" } & ZMapKeyRange);
 
 const aWrite: fc.Arbitrary<Write> = fc.oneof(
   {
@@ -43,7 +43,7 @@ const aWrite: fc.Arbitrary<Write> = fc.oneof(
   },
 );
 
-const aRead: fc.Arbitrary<RangeRead> = fc.record({
+const aRead: fc.Arbitrary<RangeReadRequest> = fc.record({
   begin: anEnd,
   end: anEnd,
   beginSelector: aSelector,
@@ -112,7 +112,7 @@ function apply(
 
 type Entries = readonly (readonly [Key, string])[];
 
-function expectedRange(entries: Entries, read: RangeRead): Entries {
+function expectedRange(entries: Entries, read: RangeReadRequest): Entries {
   const { beginSelector = "first_greater_or_equal", endSelector = "first_greater_than" } = read;
   const { begin, end, limit, reverse } = read;
   const from = begin === undefined ? 0 : placeOf(entries, begin, beginSelector);

@@ -10,7 +10,7 @@ import { longKeyGroupOf, isLongRow, readEntry } from "./rows.ts";
 import type { ZEntry, ZMapKeyspace } from "./rows.ts";
 
 /** The keys with begin <= key < end. An undefined bound leaves that side open. */
-export interface ZRange {
+export interface ZMapKeyRange {
   readonly begin?: Key | undefined;
   readonly end?: Key | undefined;
 }
@@ -26,10 +26,10 @@ export const keySelectors = [
 export type KeySelector = (typeof keySelectors)[number];
 
 /** Lazily yields the entries of a range, in ascending or descending key order. */
-export function* scan(
+export function* scanZMap(
   view: ReadView,
   space: ZMapKeyspace,
-  options: ZRange & { readonly reverse?: boolean },
+  options: ZMapKeyRange & { readonly reverse?: boolean },
 ): Iterable<ZEntry> {
   const { begin = "", end, reverse = false } = options;
   if (end !== undefined && begin >= end) return;
@@ -57,20 +57,20 @@ export function* scan(
   yield* sorted(group, reverse);
 }
 
-export interface SelectedKey {
+export interface KeySelectorQuery {
   readonly key: Key;
   readonly selector: KeySelector;
   /** The range of keys that the caller may see, which contains `key`. Default: the whole map. */
-  readonly within?: ZRange | undefined;
+  readonly within?: ZMapKeyRange | undefined;
 }
 
 /** Resolves a selector to a key. Returns undefined if no key matches. */
 export function selectKey(
   view: ReadView,
   space: ZMapKeyspace,
-  selected: SelectedKey,
+  selected: KeySelectorQuery,
 ): Key | undefined {
-  for (const { key } of scan(view, space, scanRangeForSelector(selected))) return key;
+  for (const { key } of scanZMap(view, space, scanRangeForSelector(selected))) return key;
   return undefined;
 }
 
@@ -79,7 +79,7 @@ export function scanRangeForSelector({
   key,
   selector,
   within = {},
-}: SelectedKey): ZRange & { readonly reverse: boolean } {
+}: KeySelectorQuery): ZMapKeyRange & { readonly reverse: boolean } {
   const behind = `${key}\0`;
   switch (selector) {
     case "first_greater_or_equal":
@@ -94,7 +94,7 @@ export function scanRangeForSelector({
 }
 
 /** A range whose ends are given by selectors. */
-export interface SelectedRange extends ZRange {
+export interface RangeWithSelectors extends ZMapKeyRange {
   /**
    * The selector for `begin`. The default, first_greater_or_equal, includes `begin` in the range.
    */
@@ -102,7 +102,7 @@ export interface SelectedRange extends ZRange {
   /** The selector for `end`. The default, first_greater_than, includes `end` in the range. */
   readonly endSelector?: KeySelector | undefined;
   /** The range in which selectors search for keys. Default: the whole map. */
-  readonly within?: ZRange | undefined;
+  readonly within?: ZMapKeyRange | undefined;
 }
 
 /**
@@ -111,8 +111,8 @@ export interface SelectedRange extends ZRange {
 export function selectRange(
   view: ReadView,
   space: ZMapKeyspace,
-  range: SelectedRange,
-): ZRange | undefined {
+  range: RangeWithSelectors,
+): ZMapKeyRange | undefined {
   const { beginSelector = "first_greater_or_equal", endSelector = "first_greater_than" } = range;
   const { begin, end, within } = range;
   const first = within?.begin ?? "";
@@ -127,7 +127,7 @@ export function selectRange(
 }
 
 /** Converts a selector to a range bound. Only the last_… selectors need to read the map. */
-function boundOf(view: ReadView, space: ZMapKeyspace, selected: SelectedKey): Key | undefined {
+function boundOf(view: ReadView, space: ZMapKeyspace, selected: KeySelectorQuery): Key | undefined {
   if (selected.selector === "first_greater_or_equal") return selected.key;
   if (selected.selector === "first_greater_than") return `${selected.key}\0`;
   return selectKey(view, space, selected);

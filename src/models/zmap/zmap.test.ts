@@ -4,17 +4,17 @@ import { RowStore } from "../../../test/support/row-store.ts";
 import { estimateSize } from "./estimate-size.ts";
 import { createMutation } from "./mutations.ts";
 import { SHORT_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX, zchange, zget, zset } from "./zmap.ts";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX, zmodifyWithoutRead, zget, zset } from "./zmap.ts";
 
-test("zchange() changes values under short and long keys", () => {
+test("zmodifyWithoutRead() changes values under short and long keys", () => {
   const store = new RowStore();
   const space = new ZMapKeyspace(1);
   for (const key of ["k", "k".repeat(SHORT_KEY_BYTES_MAX + 1)]) {
     const add = createMutation("ADD", Buffer.from([2]));
-    store.run((tx) => zchange(tx, space, { key, change: add }));
-    store.run((tx) => zchange(tx, space, { key, change: add }));
+    store.run((tx) => zmodifyWithoutRead(tx, space, { key, change: add }));
+    store.run((tx) => zmodifyWithoutRead(tx, space, { key, change: add }));
     assert.deepEqual(zget(store, space, key), Buffer.from([4]));
-    store.run((tx) => zchange(tx, space, { key, change: () => undefined }));
+    store.run((tx) => zmodifyWithoutRead(tx, space, { key, change: () => undefined }));
     assert.equal(zget(store, space, key), undefined);
   }
 });

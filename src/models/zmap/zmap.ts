@@ -9,15 +9,15 @@ import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { isLongKey, readEntry, encodeRowValue, decodeRowValue } from "./rows.ts";
 import type { ZEntry, ZMapKeyspace } from "./rows.ts";
-import { scan, selectRange } from "./scan.ts";
-import type { SelectedRange, ZRange } from "./scan.ts";
+import { scanZMap, selectRange } from "./scan.ts";
+import type { RangeWithSelectors, ZMapKeyRange } from "./scan.ts";
 
 /** Longest key and value, in bytes. */
 export const KEY_BYTES_MAX = 64 * 1024;
 export const VALUE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Default limit of a range read. */
-export const LIMIT_DEFAULT = 100;
+export const RANGE_LIMIT_DEFAULT = 100;
 
 export function zget(view: ReadView, space: ZMapKeyspace, key: Key): Uint8Array | undefined {
   const bytes = view.get(space.row(key));
@@ -40,7 +40,11 @@ export function zdel(tx: Transaction, space: ZMapKeyspace, key: Key): void {
 }
 
 /** Deletes begin <= key < end. */
-export function zdelRange(tx: Transaction, space: ZMapKeyspace, { begin = "", end }: ZRange): void {
+export function zdelRange(
+  tx: Transaction,
+  space: ZMapKeyspace,
+  { begin = "", end }: ZMapKeyRange,
+): void {
   if (end !== undefined && begin >= end) return;
   let from = space.from(begin);
   let until = end === undefined ? space.end : space.until(end);
@@ -53,7 +57,7 @@ export function zdelRange(tx: Transaction, space: ZMapKeyspace, { begin = "", en
   if (from < until) tx.deleteRange(from, until);
 }
 
-export interface ZChange {
+export interface ZMapModification {
   readonly key: Key;
   readonly change: MergeFunction;
   /** Bytes that `change` keeps in memory. */
@@ -64,10 +68,10 @@ export interface ZChange {
  * Applies `change` to the value through Transaction.modify(). A result of undefined deletes the
  * key.
  */
-export function zchange(
+export function zmodifyWithoutRead(
   tx: Transaction,
   space: ZMapKeyspace,
-  { key, change, heldBytes = 0 }: ZChange,
+  { key, change, heldBytes = 0 }: ZMapModification,
 ): void {
   checkKey(key);
   const merge: MergeFunction = (bytes, stamp) => {
@@ -83,10 +87,10 @@ export function zchange(
 }
 
 /**
- * Reads, changes and writes a value. Unlike with zchange(), an error is thrown now instead of at
- * commit.
+ * Reads, changes and writes a value. Unlike with zmodifyWithoutRead(), an error is thrown now
+ * instead of at commit.
  */
-export function zupdate(
+export function zreadModifyWrite(
   tx: Transaction,
   space: ZMapKeyspace,
   update: {
@@ -98,18 +102,18 @@ export function zupdate(
   zset(tx, space, { key, value: change(zget(tx, space, key)) });
 }
 
-export interface RangeRead extends SelectedRange {
+export interface RangeReadRequest extends RangeWithSelectors {
   readonly limit?: number | undefined;
   readonly reverse?: boolean | undefined;
 }
 
 /** Entries of a range, both ends included unless selectors say otherwise. */
-export function zgetRange(view: ReadView, space: ZMapKeyspace, read: RangeRead): ZEntry[] {
-  const { limit = LIMIT_DEFAULT, reverse = false } = read;
+export function zgetRange(view: ReadView, space: ZMapKeyspace, read: RangeReadRequest): ZEntry[] {
+  const { limit = RANGE_LIMIT_DEFAULT, reverse = false } = read;
   const range = selectRange(view, space, read);
   const entries: ZEntry[] = [];
   if (range === undefined || limit <= 0) return entries;
-  for (const entry of scan(view, space, { ...range, reverse })) {
+  for (const entry of scanZMap(view, space, { ...range, reverse })) {
     entries.push(entry);
     if (entries.length >= limit) break;
   }

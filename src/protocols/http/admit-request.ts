@@ -3,17 +3,17 @@
  * counts towards the connection limit only while it has a request in progress.
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { Limits, RequestScope } from "../../engine/limits/limits.ts";
-import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
+import type { LimitEnforcer, RequestScope } from "../../engine/limits/limits.ts";
+import { CountedConnection } from "../../engine/limits/connection-slot.ts";
 import type { HttpBackend } from "./route.ts";
 
 interface BusyConnection {
-  readonly slot: ConnectionSlot;
+  readonly slot: CountedConnection;
   requests: number;
 }
 
 export interface AdmitRequestOptions {
-  readonly limits: Limits;
+  readonly limits: LimitEnforcer;
   readonly place: RequestScope;
   /** The size of the body, as far as it is known before the body is read. */
   readonly bodyBytes: number;
@@ -42,7 +42,7 @@ export function admitRequest(
 function connectionOf(socket: FastifyRequest["socket"]): BusyConnection {
   const known = connections.get(socket);
   if (known !== undefined) return known;
-  const connection = { slot: new ConnectionSlot(), requests: 0 };
+  const connection = { slot: new CountedConnection(), requests: 0 };
   connections.set(socket, connection);
   // Pipelined responses that are still queued get no close event, so listen on the socket too.
   socket.once("close", () => connection.slot.leave());

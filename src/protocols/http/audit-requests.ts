@@ -1,7 +1,7 @@
 /** Records the changes that operators make over HTTP in the audit log. */
 import type { FastifyRequest } from "fastify";
-import type { AuditEntry, Actor } from "../../engine/auth/audit-log.ts";
-import { auditedEvents } from "../../engine/operations/audited-events.ts";
+import type { AuditEntry, AuditActor } from "../../engine/auth/audit-log.ts";
+import { withEventAuditing } from "../../engine/operations/audited-events.ts";
 import { formatAuditFields } from "../../engine/operations/audit-texts.ts";
 import { hiddenText } from "../../engine/operations/payload-permissions.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
@@ -124,7 +124,7 @@ export function auditedHandler(route: Route): Handle {
     const { changes } = users;
     const actor = actorOf(request, backend);
     const namespace = caller?.namespace;
-    const events = namespace && auditedEvents(backend.events, { changes, actor, namespace });
+    const events = namespace && withEventAuditing(backend.events, { changes, actor, namespace });
     const answer = await route.handle(asked, { ...backend, events: events || backend.events });
     const entry = entries[name]?.(asked.params as Names, asked.body, answer.body as object);
     if (entry) await changes.record(actor, { ...entry, namespace });
@@ -132,7 +132,7 @@ export function auditedHandler(route: Route): Handle {
   };
 }
 
-function actorOf({ headers }: FastifyRequest, backend: HttpBackend): Actor {
+function actorOf({ headers }: FastifyRequest, backend: HttpBackend): AuditActor {
   const { caller, sender, seriesAccess } = backend;
   const credentials = parseSeriesCredentials(new Map(), headers.authorization);
   // If time series need no password, any user name is treated as the default user.

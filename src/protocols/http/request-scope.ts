@@ -4,16 +4,16 @@
  */
 import type { FastifyRequest } from "fastify";
 import { invalidField } from "../../base/invalid-argument.ts";
-import { adminRequest } from "../../engine/auth/admin-request.ts";
-import { statisticsRequest } from "../../engine/auth/statistics-request.ts";
+import { adminAccessRequest } from "../../engine/auth/admin-request.ts";
+import { statisticsAccessRequest } from "../../engine/auth/statistics-request.ts";
 import {
   accountForHeader,
   authenticateHeader,
   requireAccess,
 } from "../../engine/auth/request-auth.ts";
 import { authorizeOperation } from "../../engine/operations/authorize.ts";
-import { guardedSeriesKeys } from "../../engine/operations/guarded-series-keys.ts";
-import { guardedEvents } from "../../engine/operations/guarded-events.ts";
+import { withApiKeyAdminCheck } from "../../engine/operations/guarded-series-keys.ts";
+import { withEventPermissionChecks } from "../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../engine/auth/read-only.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
@@ -54,7 +54,7 @@ export function scopedBackend(
     const credentials = parseSeriesCredentials(new Map(), sender.header);
     return seriesAccess.queryCallerOf(seriesAccess.authenticate(credentials, sender.client));
   };
-  return { ...backend, asker, seriesKeys: guardedSeriesKeys(seriesKeys, seriesAccess, sender) };
+  return { ...backend, asker, seriesKeys: withApiKeyAdminCheck(seriesKeys, seriesAccess, sender) };
 }
 
 /**
@@ -107,11 +107,11 @@ function withPermissions(
   const { stats, backup } = backend;
   const whose = { account, namespace };
   const events = backend.eventsOf?.(namespace) ?? backend.events;
-  const encoded = guardedEvents(backend.encoded, whose);
-  const mayRead = (): void => requireAccess(account, statisticsRequest(namespace));
+  const encoded = withEventPermissionChecks(backend.encoded, whose);
+  const mayRead = (): void => requireAccess(account, statisticsAccessRequest(namespace));
   return {
     ...backend,
-    events: guardedEvents(events, whose),
+    events: withEventPermissionChecks(events, whose),
     encoded,
     stats: {
       stats: async () => {
@@ -128,16 +128,16 @@ function withPermissions(
       return backend.brokers?.() ?? noBrokers;
     },
     transfer: async (to) => {
-      requireAccess(account, adminRequest("failover"));
+      requireAccess(account, adminAccessRequest("failover"));
       return backend.transfer?.(to) ?? "";
     },
     verify: async (after) => {
-      requireAccess(account, adminRequest("failover"));
+      requireAccess(account, adminAccessRequest("failover"));
       return (backend.verify ?? throwNotClustered)(after);
     },
     ...(backup && {
       backup: async (since) => {
-        requireAccess(account, adminRequest("bgsave"));
+        requireAccess(account, adminAccessRequest("bgsave"));
         return backup(since);
       },
     }),

@@ -14,13 +14,13 @@ import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
 import type { OperationArguments, Operation } from "../../engine/operations/operation.ts";
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
-import type { Login } from "../../engine/auth/logins.ts";
+import type { LoginSession } from "../../engine/auth/logins.ts";
 import type { Users } from "../../engine/auth/users.ts";
-import type { BackupEnd } from "../../engine/backup/increment.ts";
+import type { BackupEndPosition } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
 import type { Database } from "../../engine/library/database-api.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { QueryCaller } from "../../engine/series/results/query-caller.ts";
 import type { QueryRegistry } from "../../engine/series/results/query-registry.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
@@ -83,7 +83,7 @@ export interface HttpBackend {
    */
   readonly caller?: Caller;
   /** The rate limits and quotas. If omitted, requests are not limited. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: LimitEnforcer | undefined;
   /**
    * The authenticated user or API key, set for the limit routes. If omitted, the request has all
    * permissions.
@@ -116,7 +116,7 @@ export interface HttpBackend {
    * Streams a full backup or, with `since`, the log after an earlier backup. Each chunk is valid
    * until the next is requested. Omitted if the database has no files.
    */
-  backup?(since?: BackupEnd): Promise<AsyncIterable<Uint8Array>>;
+  backup?(since?: BackupEndPosition): Promise<AsyncIterable<Uint8Array>>;
   /** Control of the server process. Omitted if the routes are embedded in another program. */
   readonly server?: ServerControl;
   /** Returns all metrics in the Prometheus text format. */
@@ -131,7 +131,7 @@ export interface BrowserInfo {
   readonly isOfOtherSite: boolean;
   /** Whether requests that use the browser's session are read-only. */
   readonly isReadOnly: boolean;
-  readonly login: Login | undefined;
+  readonly login: LoginSession | undefined;
   /** All routes that the server serves. */
   readonly routes: readonly Route[];
 }

@@ -1,6 +1,6 @@
 /** Maps MongoDB commands to engine operations (engine/operations), and checks their permissions. */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
-import { adminRequest } from "../../engine/auth/admin-request.ts";
+import { adminAccessRequest } from "../../engine/auth/admin-request.ts";
 import { replicaSetRule } from "../../engine/auth/roles.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Operation, OperationScope } from "../../engine/operations/operation.ts";
@@ -30,7 +30,7 @@ export function databaseOperation(operation: Operation): OperationsOfCall {
  * `command`.
  */
 export function serverOperation(command: string): OperationsOfCall {
-  const operation = { needs: () => [adminRequest(command)], writes: () => false };
+  const operation = { needs: () => [adminAccessRequest(command)], writes: () => false };
   return ({ args }) => [{ namespace: args.database, operation }];
 }
 

@@ -1,5 +1,5 @@
 /** Applies the limits of the user and the database (engine/limits) to MongoDB commands. */
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { CommandCall, MongoCommand, OperationCall } from "./command.ts";
 
 /** Commands that release resources, and are therefore never limited. */
@@ -17,7 +17,7 @@ export function isUnlimited({ name, operations, endsTransaction }: MongoCommand)
 export function admitCall(
   call: CommandCall,
   { command, operations }: { command: MongoCommand; operations: readonly OperationCall[] },
-  limits: Limits,
+  limits: LimitEnforcer,
 ): void {
   if (isUnlimited(command)) return;
   const { account, isProxied: isGuest } = call.client;

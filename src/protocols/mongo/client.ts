@@ -1,8 +1,8 @@
 /** The state of a connection, as commands see it, and as CLIENT LIST shows it. */
-import type { Denial } from "../../engine/auth/access-request.ts";
+import type { AccessDenial } from "../../engine/auth/access-request.ts";
 import { isPasswordless } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
-import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
+import { CountedConnection } from "../../engine/limits/connection-slot.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -47,7 +47,7 @@ export class MongoClient implements Client {
   readonly protocol = "mongo";
   readonly isSubscribed = false;
   readonly consumes = [];
-  readonly slot = new ConnectionSlot();
+  readonly slot = new CountedConnection();
   readonly server: MongoServer;
   readonly connection: ClientConnection;
   /** The engine session of the last command outside a transaction. */
@@ -215,7 +215,7 @@ export class MongoClient implements Client {
     return { ms, cancelled };
   }
 
-  logDenial({ reason, object }: Denial): void {
+  logDenial({ reason, object }: AccessDenial): void {
     this.server.engine.users.logDenial(this.userName, { reason, object }, this.remoteAddress);
   }
 

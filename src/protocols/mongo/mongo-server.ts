@@ -7,7 +7,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -35,7 +35,7 @@ export interface MongoEngine extends Partial<StatsSource> {
   readonly users: Users;
   readonly documents?: Documents;
   /** The rate limits and quotas. If omitted, commands are not limited. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: LimitEnforcer | undefined;
   openSession(): Session;
   /**
    * Returns the reason why writes are rejected (possibly except writes that free space), or

@@ -3,12 +3,12 @@
  * that the command uses, and engine/auth decides. The error messages are the same as in Redis.
  */
 import { keyFromBytes } from "../../base/key.ts";
-import type { AccessRequest, Denial } from "../../engine/auth/access-request.ts";
+import type { AccessRequest, AccessDenial } from "../../engine/auth/access-request.ts";
 import { consumePermissions } from "../../engine/operations/event-operations.ts";
-import { beginExclusiveRequest } from "../../engine/auth/exclusive-request.ts";
-import { keyUses } from "../../engine/auth/key-use.ts";
+import { beginExclusiveAccessRequest } from "../../engine/auth/exclusive-request.ts";
+import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
 import type { KeyAccessCommand } from "../../engine/auth/key-use.ts";
-import { functionLibraryRequest } from "../../engine/auth/library-request.ts";
+import { functionLibraryAccessRequest } from "../../engine/auth/library-request.ts";
 import { namespacePermissions } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
@@ -59,7 +59,7 @@ export function checkPermissions(client: RespClient, requests: readonly AccessRe
 }
 
 /** Logs the denial and throws NOPERM. */
-export function denyAccess(client: RespClient, denial: Denial, context?: "lua"): never {
+export function denyAccess(client: RespClient, denial: AccessDenial, context?: "lua"): never {
   const { account, server, queue, session } = client;
   server.accessLog.add({
     reason: denial.reason,
@@ -77,14 +77,14 @@ export function accessDenial(
   client: RespClient,
   spec: CommandSpec,
   args: readonly Buffer[],
-): Denial | undefined {
+): AccessDenial | undefined {
   const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
   return findCommandDenial(account, { spec, args, session, events: server.engine.encoded });
 }
 
 /** Returns the error message of redis-server 7, followed by a hint about what is allowed. */
-function denialMessage({ reason, object, hint }: Denial): string {
+function denialMessage({ reason, object, hint }: AccessDenial): string {
   const start = "this user has no permissions to";
   const more = hint === undefined ? "" : `: ${Buffer.from(hint, "latin1").toString("utf8")}`;
   if (reason === "command") return `${start} run the '${object}' command${more}`;
@@ -103,7 +103,10 @@ export interface CommandAttempt {
 }
 
 /** Returns why the account may not run the command, or undefined if it is allowed. */
-export function findCommandDenial(account: Account, wish: CommandAttempt): Denial | undefined {
+export function findCommandDenial(
+  account: Account,
+  wish: CommandAttempt,
+): AccessDenial | undefined {
   const { spec, args, session, events } = wish;
   const topicOfDelivery = (id: string) => events.topicOfDelivery?.(id);
   const place = { namespace: session.namespaceName, topicOfDelivery };
@@ -115,9 +118,9 @@ export function findCommandDenial(account: Account, wish: CommandAttempt): Denia
 
 /** Returns the additional permissions for command variants that affect all users. */
 function additionalPermissions({ spec, args }: CommandAttempt): readonly AccessRequest[] {
-  if (spec.name === "BEGIN" && args.length > 0) return [beginExclusiveRequest];
+  if (spec.name === "BEGIN" && args.length > 0) return [beginExclusiveAccessRequest];
   const changesLibraries = spec.name === "function" && spec.writes?.(args) === true;
-  return changesLibraries ? [functionLibraryRequest(resolveSubcommand(spec, args).name)] : [];
+  return changesLibraries ? [functionLibraryAccessRequest(resolveSubcommand(spec, args).name)] : [];
 }
 
 /**
@@ -140,7 +143,7 @@ function requestFor(wish: CommandAttempt): AccessRequest {
     categories: ruleCategoriesOf(asked),
     firstArgument: supportsFirstArgumentRules(spec) ? args[0]?.toString("latin1") : undefined,
     keys: [],
-    uses: keyUses({ name: command, writes, ...keyAccessOptions(name, args) }, keys),
+    uses: keyAccessesOfCommand({ name: command, writes, ...keyAccessOptions(name, args) }, keys),
     ranges: spec.findRange === undefined ? [] : [spec.findRange(args)],
     reads: !writes,
     writes,

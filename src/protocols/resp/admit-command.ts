@@ -5,7 +5,7 @@
  * of a pipeline would run as another user, in another namespace or outside their transaction.
  */
 import { isCronosError } from "../../base/errors.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
 import type { CommandGroup, RespClient, SentCommand } from "./command.ts";
@@ -44,7 +44,11 @@ const batches = new WeakMap<RespClient, object>();
  * Throws LIMIT_EXCEEDED if the command exceeds a limit. Commands queued by MULTI are admitted at
  * EXEC, as one batch.
  */
-export function admitCommand(client: RespClient, limits: Limits, command: SentCommand): void {
+export function admitCommand(
+  client: RespClient,
+  limits: LimitEnforcer,
+  command: SentCommand,
+): void {
   const { queue, session, account, slot } = client;
   const { name } = command.spec;
   if (queue !== undefined && transactionRole(name) !== "own") return;

@@ -7,8 +7,8 @@
  */
 import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Access } from "../../engine/auth/access.ts";
-import type { KeyTracker, KeyTracking } from "../../engine/keys/key-tracking.ts";
+import type { UserPermissions } from "../../engine/auth/access.ts";
+import type { CachingClient, ClientCacheTracking } from "../../engine/keys/key-tracking.ts";
 import type { NotifiedKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { commandKeys } from "./command-keys.ts";
@@ -20,12 +20,12 @@ import { resolveSubcommand } from "./subcommands.ts";
 
 const channel = "__redis__:invalidate";
 
-export class ClientTracking implements KeyTracker, Tracking {
+export class ClientTracking implements CachingClient, Tracking {
   readonly id: number;
   isChosen = false;
   isBroken = false;
   readonly #client: RespClient;
-  readonly #keys: KeyTracking;
+  readonly #keys: ClientCacheTracking;
   #options: TrackingOptions;
   #aheadCount = 0;
 
@@ -145,7 +145,7 @@ export function sendInvalidation(
 
 /** Whether a user may receive notifications about a key. */
 export function mayReceiveKeyNotification(
-  access: Access,
+  access: UserPermissions,
   { key, namespace }: NotifiedKey,
 ): boolean {
   if (access.isUnrestricted) return true;

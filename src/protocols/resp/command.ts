@@ -6,7 +6,7 @@ import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Key } from "../../base/key.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
-import type { AccessLog } from "../../engine/auth/access-log.ts";
+import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { KeyRange } from "../../engine/auth/key-range.ts";
 import type { Account, Users } from "../../engine/auth/users.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
@@ -16,10 +16,10 @@ import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts
 import type { OtherShards } from "../../engine/parts/other-shards.ts";
 import type { KeyspaceEvents } from "../../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../../engine/keys/pubsub.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
-import type { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
+import type { CountedConnection } from "../../engine/limits/connection-slot.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
-import type { ScriptCall, Scripts } from "../../engine/scripts/scripts.ts";
+import type { ScriptCall, LuaScripts } from "../../engine/scripts/scripts.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -231,9 +231,9 @@ export interface CommandLookup {
 export interface RespEngine extends ItemLimit {
   readonly users: Users;
   readonly pubsub: PubSub;
-  readonly scripts: Scripts;
+  readonly scripts: LuaScripts;
   /** The limits for the commands of scripts, which the client's own process cannot check. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: LimitEnforcer | undefined;
   readonly keyspaceEvents: KeyspaceEvents;
   readonly encoded: EncodedEventsApi;
   /** Returns the events API of a namespace. */
@@ -270,7 +270,7 @@ export interface RespServer {
   /** The server's clients of all protocols. */
   readonly clients: Clients;
   /** The limits of users and namespaces. If omitted, this listener enforces no limits. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: LimitEnforcer | undefined;
   /** Returns the default format of documents in replies. If omitted, the format is BSON. */
   readonly documentForm?: (() => "bson" | "json") | undefined;
   /** The name of this node. */
@@ -284,7 +284,7 @@ export interface RespServer {
   /** Whether this listener serves a single shard, and redirects Redis Cluster clients to others. */
   readonly redirects: boolean;
   /** The log of denied requests. */
-  readonly accessLog: AccessLog;
+  readonly accessLog: AccessDenialLog;
   /** The time at which the server started, in Unix milliseconds. */
   readonly startedAt: number;
   /** The host on which the server listens. */
@@ -436,7 +436,7 @@ export interface RespClient extends Client {
   cursorHome: number | undefined;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
-  readonly slot: ConnectionSlot;
+  readonly slot: CountedConnection;
   readonly subscriptions: Subscriptions;
   /** The topics that the client is consuming, through EVENT.TAKE or a subscription. */
   readonly consumes: Set<NamespacedConsumedTopic>;

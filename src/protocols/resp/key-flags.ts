@@ -8,7 +8,7 @@
  *
  * Whether a key is read or written comes from key-use.ts, so the flags agree with the ACL checks.
  */
-import { keyUses } from "../../engine/auth/key-use.ts";
+import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
 import type { KeyAccessCommand } from "../../engine/auth/key-use.ts";
 
 type Write = readonly [value: "RW" | "OW" | "RM", kind: "insert" | "update" | "delete"];
@@ -43,7 +43,7 @@ const moves: ReadonlySet<string> = new Set(
 /** Returns the flags for each of the first `count` keys of a request. */
 export function keyFlags(command: KeyAccessCommand, count: number): readonly (readonly string[])[] {
   const places = Array.from({ length: count }, (_, at) => String(at));
-  return keyUses(command, places).map(({ reads, writes }, at) => {
+  return keyAccessesOfCommand(command, places).map(({ reads, writes }, at) => {
     const access = reads ? ["access"] : [];
     // Report PFCOUNT as RW to match Redis, where it caches its result in the key.
     if (!writes) return [command.name === "pfcount" ? "RW" : "RO", ...access];

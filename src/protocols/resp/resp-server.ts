@@ -2,8 +2,8 @@
  * Holds the state that all connections of a RESP listener share: commands, clients and counters.
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
-import type { AccessLog } from "../../engine/auth/access-log.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
@@ -33,9 +33,9 @@ export class ListeningServer implements RespServer {
   readonly cpuUsage: RespServer["cpuUsage"];
   readonly encoder = new MessageEncoder();
   readonly httpWarning: HttpWarning;
-  readonly accessLog: AccessLog;
+  readonly accessLog: AccessDenialLog;
   readonly clients: Clients;
-  readonly limits: Limits | undefined;
+  readonly limits: LimitEnforcer | undefined;
   readonly onAnswered: RespServerOptions["onAnswered"];
   readonly leader: LeaderRoute | undefined;
   readonly cluster: (() => ClusterView) | undefined;

@@ -12,7 +12,7 @@ import { once } from "node:events";
 import { isIPv6 } from "node:net";
 import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import { normalizeLines } from "../../models/series/lines/normalize-lines.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -39,7 +39,7 @@ export interface UdpOptions {
   readonly precision: string;
   readonly writes: Pick<SeriesWriteService, "write">;
   /** The limits to enforce. Only the database's limits apply, because a datagram has no user. */
-  readonly limits?: Pick<Limits, "admitPoints"> | undefined;
+  readonly limits?: Pick<LimitEnforcer, "admitPoints"> | undefined;
   readonly clock: Clock;
   /** Called with the reason when points were dropped, at most once per BATCH_MS. */
   onDropped(reason: string): void;

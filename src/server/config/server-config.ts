@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { ReplicaCount } from "../../cluster/assignment.ts";
 import type { ClusterTimeouts } from "../../cluster/deadlines.ts";
-import { engineSettings } from "../../engine/common/settings.ts";
+import { resolveEngineSettings } from "../../engine/common/settings.ts";
 import type { EngineSettings } from "../../engine/common/settings.ts";
 import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { isNatsAddress, redactNatsAddresses } from "../../log/jetstream/nats-address.ts";
@@ -123,7 +123,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
   rejectPublic(values);
   return Object.freeze({
     dataDir: values["data-dir"],
-    engine: engineSettings({
+    engine: resolveEngineSettings({
       nodeId: values["node-id"],
       segmentBytes: values["segment-size"],
       logKeptBytes: values["log-keep"],

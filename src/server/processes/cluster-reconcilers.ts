@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { reconcileStreams } from "../../cluster/stream-reconciler.ts";
-import type { OpenNode } from "../../engine/open/open-node.ts";
+import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { LeaderReconciler } from "../../sharding/leader-reconciler.ts";
 import { ReplicaReconciler } from "../../sharding/replica-reconciler.ts";
 import type { ShardControlDependencies } from "../../sharding/shard-control.ts";
@@ -13,7 +13,7 @@ import type { ListenContext } from "../server.ts";
 
 export function startClusterReconcilers(
   shards: Shards,
-  node: OpenNode,
+  node: RunningClusterNode,
   { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,
 ): Pick<ShardControlDependencies, "leaders" | "replicas"> {
   const process = must(node.process);

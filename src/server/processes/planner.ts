@@ -17,7 +17,7 @@ import {
   withReplicas,
 } from "../../sharding/placement/plan.ts";
 import type { ShardPlan } from "../../sharding/placement/plan.ts";
-import { planKey, storedShardCount } from "../../engine/layout/rows.ts";
+import { shardPlanKey, storedShardCount } from "../../engine/layout/rows.ts";
 import { withPeakShardCount } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
@@ -126,7 +126,7 @@ export class ProcessPlanner {
     if (count === "last") return hasLeft ? withoutCluster : undefined;
     if (!isNode) return (plan) => withShardCount(withoutCluster(plan), count);
     const { length } = stored.map.owners;
-    if (length === 1 && shard.tip.get(planKey) === undefined) {
+    if (length === 1 && shard.tip.get(shardPlanKey) === undefined) {
       return (plan) => withPeakShardCount(withShardCount(plan, count), plan);
     }
     const text = `The cluster keeps its ${length} shards: use cronosdb cluster add or drain`;
@@ -139,7 +139,7 @@ export class ProcessPlanner {
     const stored = readShardPlan(shard.tip).replicas ?? "all";
     const { replicas = stored } = this.#parts;
     if (!isNode || (stored === "all" && replicas === "all")) return undefined;
-    if (this.isJoiningCluster || shard.tip.get(planKey) === undefined) {
+    if (this.isJoiningCluster || shard.tip.get(shardPlanKey) === undefined) {
       // Clear the node assignments, because a plan restored from a backup names another cluster's
       // nodes.
       return (plan) => withReplicas({ ...plan, holders: [], drained: [], pinned: [] }, replicas);

@@ -7,7 +7,7 @@ import type { Engine } from "../../engine/engine.ts";
 import { BufferedMetrics } from "../../sharding/topics/topic-loads.ts";
 import { noMetrics } from "../../engine/common/metrics.ts";
 import { openNode } from "../../engine/open/open-node.ts";
-import type { OpenNode } from "../../engine/open/open-node.ts";
+import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
 import { clusterJoinOptions } from "../cluster-join-options.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
@@ -23,14 +23,14 @@ export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "l
    * Starts serving clients once the meta shard has a leader. Resolves with a function that stops
    * it.
    */
-  readonly serve: (engine: Engine, node: OpenNode) => Promise<() => Promise<void>>;
+  readonly serve: (engine: Engine, node: RunningClusterNode) => Promise<() => Promise<void>>;
   readonly serveCopy: ServeReplica;
 }
 
-export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode> {
+export async function openShardNode(options: ShardNodeOptions): Promise<RunningClusterNode> {
   const { shard, config, cluster, clock, log, leaseProgram } = options;
   const warn = (message: string): void => log.warn({}, message);
-  let opened: OpenNode | undefined;
+  let opened: RunningClusterNode | undefined;
   let isStopped = false;
   const onRole = (role: NodeRole): void => {
     log.info({}, `Shard ${shard} is ${role} here`);
@@ -38,7 +38,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     opened?.process?.roster.sendHeartbeat();
   };
   const shardCount = (): number => shardCountOf(opened?.process?.roster.replicas);
-  const node: Promise<OpenNode> = openNode(shardDirectory(config.dataDir, shard), {
+  const node: Promise<RunningClusterNode> = openNode(shardDirectory(config.dataDir, shard), {
     clock,
     warn,
     settings: config.engine,

@@ -10,7 +10,7 @@ import { toCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { BufferedMetrics } from "../../sharding/topics/topic-loads.ts";
-import type { OpenNode } from "../../engine/open/open-node.ts";
+import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { open } from "../../engine/open/open.ts";
 import type { ShardOpenOptions } from "../../engine/open/open.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
@@ -197,7 +197,7 @@ export class ShardProcess {
     await loadProtocols(this.#config);
     const { shard } = this.#place;
     const config = this.#config;
-    const serve = (engine: Engine, node: OpenNode) => this.#serveClients(engine, node);
+    const serve = (engine: Engine, node: RunningClusterNode) => this.#serveClients(engine, node);
     const serveCopy = this.#serveCopy;
     const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve, serveCopy });
     this.#ports.keepsClients = () => node.mayResumeClients;
@@ -215,7 +215,11 @@ export class ShardProcess {
   }
 
   /** Connects the meta shard to the other shards. Its Server starts the listeners afterwards. */
-  async #join(engine: Engine, context: ListenContext, node?: OpenNode): Promise<JoinedShards> {
+  async #join(
+    engine: Engine,
+    context: ListenContext,
+    node?: RunningClusterNode,
+  ): Promise<JoinedShards> {
     const { tls, clients } = context;
     const served = await this.#serve(engine, { ...respServerOptions(context), tls, clients }, node);
     const { shards, reports } = served;
@@ -238,7 +242,7 @@ export class ShardProcess {
   }
 
   /** Starts the links and listeners of a shard other than the meta shard. */
-  async #serveClients(engine: Engine, node?: OpenNode): Promise<Stop> {
+  async #serveClients(engine: Engine, node?: RunningClusterNode): Promise<Stop> {
     const { clock, log, tls, settings } = this.#parts;
     const config = this.#config;
     const configNow = () => settings?.config ?? this.#config;
@@ -286,7 +290,7 @@ export class ShardProcess {
   async #serve(
     engine: Engine,
     resp: ServeShardOptions["resp"],
-    node?: OpenNode,
+    node?: RunningClusterNode,
   ): Promise<ServedShard> {
     const { shard: own, linksDir } = this.#place;
     const { cluster } = this.#config;

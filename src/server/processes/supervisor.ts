@@ -15,7 +15,7 @@ import { listNonMetaShards } from "../../engine/layout/directories.ts";
 import {
   checkMetaShardExists,
   checkShardsExist,
-  refuseHalfDetached,
+  throwIfDetachInterrupted,
   removeDrainedShards,
   removeReplicas,
 } from "../../engine/open/shard-directories.ts";
@@ -316,7 +316,7 @@ export class Supervisor {
     const disk = new RealDisk();
     const found = await listNonMetaShards(disk, dataDir);
     if (found.length === 0) return [];
-    await refuseHalfDetached(disk, dataDir);
+    await throwIfDetachInterrupted(disk, dataDir);
     if (cluster !== undefined) return found;
     await checkMetaShardExists(disk, dataDir);
     return shardNumbers(Math.max(...found) + 1);

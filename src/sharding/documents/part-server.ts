@@ -14,7 +14,7 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { recordUnseenChangeTime } from "../../engine/documents/unseen-changes.ts";
-import { Interruptions } from "../../engine/sessions/interruptions.ts";
+import { InterruptibleOperations } from "../../engine/sessions/interruptions.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
@@ -95,7 +95,7 @@ export class BucketPartServer {
    */
   readonly #readerIn: (namespace: string) => CallContext;
   /** The calls in progress, by process. */
-  readonly #running = createPerShardArray(() => new Map<number, Interruptions>());
+  readonly #running = createPerShardArray(() => new Map<number, InterruptibleOperations>());
   #lastId = 0;
 
   constructor(host: BucketPartsHost) {
@@ -191,7 +191,7 @@ export class BucketPartServer {
   }
 
   #interruptible<T>(from: number, id: number, run: () => MaybePromise<T>): MaybePromise<T> {
-    const interruptions = new Interruptions();
+    const interruptions = new InterruptibleOperations();
     const result = interruptions.claiming(run);
     if (!(result instanceof Promise)) return result;
     this.#running[from]?.set(id, interruptions);

@@ -20,7 +20,7 @@ import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { DurableState } from "../../engine/sessions/call-context.ts";
+import type { DurableSnapshot } from "../../engine/sessions/call-context.ts";
 import { documentsPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
@@ -40,7 +40,7 @@ export interface SnapshotRequest {
   readonly pins?: boolean;
 }
 
-export interface BucketPartSnapshot extends DurableState {
+export interface BucketPartSnapshot extends DurableSnapshot {
   readonly view: Snapshot;
   /** The time of the oldest change that the snapshot may lack. See unseen-changes.ts. */
   readonly unseenSince: number | undefined;

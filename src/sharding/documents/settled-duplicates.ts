@@ -1,7 +1,7 @@
 /** Finds and reports duplicate _ids in a database whose shards are all open in this process. */
 import { CronosError } from "../../base/errors.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
-import { preparedKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import { findDuplicateIds } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { documentRowPrefix } from "../../models/documents/rows.ts";
@@ -21,7 +21,7 @@ export function findConfirmedDuplicateIds(viewOf: (shard: number) => ReadView): 
   const prepared = new Map<number, KeyRangeSet[]>();
   const preparedOn = (shard: number): KeyRangeSet[] => {
     return getOrCreate(prepared, shard, () => {
-      const rows = rowsWithPrefix(viewOf(shard), preparedKind);
+      const rows = rowsWithPrefix(viewOf(shard), preparedTransactionPrefix);
       return Array.from(rows, ([, row]) => new KeyRangeSet(readPreparedHeader(row).held?.writes));
     });
   };

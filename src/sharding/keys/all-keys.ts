@@ -1,15 +1,15 @@
 /** Lists and deletes keys across all shards, for the monitor and its bulk tasks. */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { AllKeysApi, KeyPrefixScope } from "../../engine/keys/all-keys-api.ts";
-import type { KeySlice, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
+import type { CrossShardKeysApi, KeyPrefixScope } from "../../engine/keys/all-keys-api.ts";
+import type { KeyScanProgress, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 import { shortenLongName } from "../../models/keys/rows.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
 import { countAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
-export class CrossShardKeyAdmin implements AllKeysApi {
+export class CrossShardKeyAdmin implements CrossShardKeysApi {
   readonly #run: WithCoordinator;
 
   constructor(run: WithCoordinator) {
@@ -19,7 +19,7 @@ export class CrossShardKeyAdmin implements AllKeysApi {
   async slice(
     { namespace: name, prefix }: KeyPrefixScope,
     { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
-  ): Promise<KeySlice> {
+  ): Promise<KeyScanProgress> {
     const request = { prefix, from, limit: SLICE_KEYS };
     const { keys, next } = await this.#run((each) => listKeysAcrossShards(each, { name }, request));
     let level: Key | undefined;

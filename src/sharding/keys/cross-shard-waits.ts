@@ -15,7 +15,7 @@ import { pushToMapList } from "../../base/maps.ts";
 import { wasNotRun } from "../../base/outcome.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import type { KeyWait, KeyWaitRequest } from "../../engine/keys/key-waiters.ts";
+import type { KeyWaitHandle, KeyWaitRequest } from "../../engine/keys/key-waiters.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { headerType } from "../../models/keys/header.ts";
 import { findHeader } from "../../models/keys/keys.ts";
@@ -64,7 +64,7 @@ interface Wait extends WaitingCaller {
   readonly request: KeyWaitRequest<unknown>;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
-  local: KeyWait<unknown> | undefined;
+  local: KeyWaitHandle<unknown> | undefined;
   watched: Map<number, Key[]>;
   /** The keys that their shards have reported as ready, and that have not been tried yet. */
   readonly offers: Set<Key>;
@@ -83,7 +83,7 @@ export class CrossShardWaits {
   readonly #service: LinkService<Calls>;
   /** The active waits by id, in order of arrival. */
   readonly #waits = new Map<number, Wait>();
-  readonly #watchers = createPerShardArray(() => new Map<number, KeyWait<unknown>>());
+  readonly #watchers = createPerShardArray(() => new Map<number, KeyWaitHandle<unknown>>());
   #lastId = 0;
 
   constructor(host: CoordinatorHost) {
@@ -108,7 +108,7 @@ export class CrossShardWaits {
    * Works like KeyWaiters.wait(), across shards. `request.attempt` may run several times, and only
    * its last run takes effect.
    */
-  wait<T>(request: KeyWaitRequest<T>, caller: WaitingCaller): KeyWait<T> {
+  wait<T>(request: KeyWaitRequest<T>, caller: WaitingCaller): KeyWaitHandle<T> {
     let wait!: Wait;
     const ended = new Promise((resolve, reject) => {
       const state = { local: undefined, watched: new Map(), attempts: Promise.resolve() };

@@ -17,7 +17,7 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { collectionCount, writeCollectionBody } from "../../models/keys/header.ts";
 import {
-  countPrefix,
+  keyCountPrefix,
   expiryPrefix,
   headerRowPrefix,
   isLongName,
@@ -288,7 +288,7 @@ export class CrossShardKeyRunner {
    * got a header.
    */
   #ownerOfRow(row: Key): number | undefined {
-    if (row.startsWith(countPrefix)) return undefined;
+    if (row.startsWith(keyCountPrefix)) return undefined;
     const prefix = elementsPrefixOfRow(row);
     if (prefix !== undefined) return this.rows.shardOf(prefix) ?? this.#owners.get(prefix);
     if (!row.startsWith(expiryPrefix)) return must(this.#owners.get(row));

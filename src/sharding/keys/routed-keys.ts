@@ -6,12 +6,12 @@ import { assert } from "../../base/assert.ts";
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { withWaiting } from "../../engine/keys/key-waits.ts";
-import type { KeyWaits, WaitingTarget } from "../../engine/keys/key-waits.ts";
+import { withBlockingRetry } from "../../engine/keys/key-waits.ts";
+import type { KeyWaitProvider, BlockingCallTarget } from "../../engine/keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../../engine/keys/keys-api.ts";
-import { scanStart } from "../../engine/keys/keys-scope.ts";
+import { keyScanStartPosition } from "../../engine/keys/keys-scope.ts";
 import type { Bytes } from "../../engine/keys/zmap-api.ts";
-import { keyOf } from "../../engine/keys/zmap-scope.ts";
+import { toBinaryKey } from "../../engine/keys/zmap-scope.ts";
 import { keyOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { implementOperations } from "../../engine/operations/operation.ts";
@@ -25,14 +25,14 @@ const SLICE_KEYS = 256;
 /** Runs `work` with the coordinator of the current transaction, or with a temporary coordinator. */
 export type WithCoordinator = <T>(work: (coordinator: KeyCalls) => Promise<T>) => Promise<T>;
 
-interface Target extends WaitingTarget {
+interface Target extends BlockingCallTarget {
   readonly run: WithCoordinator;
 }
 
 export function createRoutedKeys(
   run: WithCoordinator,
   namespace: string,
-  waits?: KeyWaits,
+  waits?: KeyWaitProvider,
 ): KeysApi {
   return keysOf({ run, namespace, waits });
 }
@@ -49,9 +49,9 @@ const keysOf = implementOperations<KeysApi, Target, KeyOperation>(
       operation.reach === "key",
       "An operation on several keys needs code that merges results",
     );
-    return withWaiting(name, ({ run, namespace }: Target, args) => {
+    return withBlockingRetry(name, ({ run, namespace }: Target, args) => {
       return run(async (coordinator) => {
-        const key = keyOf(args[0] as Bytes);
+        const key = toBinaryKey(args[0] as Bytes);
         const isWrite = operation.writes(args);
         const use = { shard: coordinator.ownerOf(key), namespace, keys: [key], isWrite };
         return coordinator.operate(use, "call", name, args);
@@ -64,7 +64,7 @@ function countKeys(name: "delete" | "exists"): OperationRunner<Target> {
   const isWrite = name === "delete";
   return ({ run, namespace }, args) => {
     return run((coordinator) => {
-      const keys = (args as readonly Bytes[]).map(keyOf);
+      const keys = (args as readonly Bytes[]).map(toBinaryKey);
       const work = () =>
         countAcrossShards(coordinator, isWrite ? "delete" : "count", { namespace, keys });
       if (new Set(keys.map((key) => coordinator.ownerOf(key))).size <= 1) return work();
@@ -78,9 +78,9 @@ async function* scan(
   name: string,
   options: KeyScanOptions,
 ): AsyncGenerator<Buffer> {
-  const match = options.match === undefined ? undefined : keyOf(options.match);
+  const match = options.match === undefined ? undefined : toBinaryKey(options.match);
   const prefix = match === undefined ? "" : globPrefix(match);
-  for (let from: Key | undefined = scanStart(options); from !== undefined;) {
+  for (let from: Key | undefined = keyScanStartPosition(options); from !== undefined;) {
     const request = { prefix, from, limit: SLICE_KEYS };
     const slice: KeyListSlice = await run((coordinator) =>
       listKeysAcrossShards(coordinator, { name }, request),

@@ -3,8 +3,8 @@
  * owns the map.
  */
 import type { Bytes, ZMapApi } from "../../engine/keys/zmap-api.ts";
-import { keyOf } from "../../engine/keys/zmap-scope.ts";
-import { mapOperations } from "../../engine/operations/key-operations.ts";
+import { toBinaryKey } from "../../engine/keys/zmap-scope.ts";
+import { orderedMapOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { implementOperations } from "../../engine/operations/operation.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
@@ -22,13 +22,13 @@ export interface MapRouting {
 }
 
 export const createRoutedZMap = implementOperations<ZMapApi, MapRouting, KeyOperation>(
-  mapOperations,
+  orderedMapOperations,
   (name, { reach, writes }) => {
     if (name === "watch") return (routing, args) => watch(routing, args as WatchArguments);
     return ({ run, namespace }, args) => {
       return run(async (coordinator) => {
         const shard = coordinator.ownerOfMap(namespace);
-        const entries: MapEntryKeys = reach === "key" ? [keyOf(args[0] as Bytes)] : "all";
+        const entries: MapEntryKeys = reach === "key" ? [toBinaryKey(args[0] as Bytes)] : "all";
         const use = { shard, namespace, keys: [], entries, isWrite: writes(args) };
         return coordinator.operate(use, "callMap", name, args);
       });
@@ -44,7 +44,10 @@ async function watch({ apart, namespace }: MapRouting, [key, { signal } = {}]: W
   signal?.addEventListener("abort", close, { once: true });
   try {
     signal?.throwIfAborted();
-    await coordinator.watch(coordinator.ownerOfMap(namespace), { namespace, key: keyOf(key) });
+    await coordinator.watch(coordinator.ownerOfMap(namespace), {
+      namespace,
+      key: toBinaryKey(key),
+    });
   } finally {
     signal?.removeEventListener("abort", close);
     close();

@@ -19,7 +19,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import type { LocalShard } from "./local-shard.ts";
-import { logEndKind, readShardIdentity } from "../../engine/layout/rows.ts";
+import { logEndPrefix, readShardIdentity } from "../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../engine/layout/rows.ts";
 
 /**
@@ -74,7 +74,7 @@ export class LogEndGuard implements LinkHandshake {
     this.failed = new Promise((_, reject) => (this.#fail = reject));
     this.failed.catch(() => {});
     this.#service = own.links.offer<Calls>("ends", {
-      ended: (from, end) => this.#store(logEndKind + keyU8(from), end),
+      ended: (from, end) => this.#store(logEndPrefix + keyU8(from), end),
     });
     own.links.handshake = this;
   }
@@ -133,10 +133,10 @@ export class LogEndGuard implements LinkHandshake {
     // position of a removed shard with that number becomes obsolete.
     const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
     if (own === undefined || readLocalLogState(shard.tip).refused?.[0] === other) {
-      void this.#store(logEndKind, { since });
+      void this.#store(logEndPrefix, { since });
     }
     if (theirs !== undefined && (heard === undefined || isBefore(heard, theirs))) {
-      void this.#store(logEndKind + keyU8(other), theirs);
+      void this.#store(logEndPrefix + keyU8(other), theirs);
     }
     return true;
   }
@@ -147,7 +147,7 @@ export class LogEndGuard implements LinkHandshake {
     this.refusal = error;
     this.#warn(error);
     for (const other of links.others) links.drop(other);
-    void this.#store(logEndKind, { since, refused: [by, index] }).then(() => this.#fail(error));
+    void this.#store(logEndPrefix, { since, refused: [by, index] }).then(() => this.#fail(error));
     return false;
   }
 
@@ -169,7 +169,7 @@ export class LogEndGuard implements LinkHandshake {
   }
 
   #storedEndOf(other: number): LogEnd | undefined {
-    const row = this.#own.shard.tip.get(logEndKind + keyU8(other));
+    const row = this.#own.shard.tip.get(logEndPrefix + keyU8(other));
     return row && decodeJsonRowValue<LogEnd>(row);
   }
 
@@ -190,14 +190,14 @@ export class LogEndGuard implements LinkHandshake {
 }
 
 export function readLocalLogState(view: ReadView): LocalLogState {
-  const row = view.get(logEndKind);
+  const row = view.get(logEndPrefix);
   return row === undefined ? { since: 0 } : decodeJsonRowValue<LocalLogState>(row);
 }
 
 /** Makes the other shards accept this shard's log as it is, even if it has lost records. */
 export function acceptLogEnd(tx: Transaction): void {
   tx.put(
-    logEndKind,
+    logEndPrefix,
     encodeJsonRowValue({ since: Math.max(tx.now, readLocalLogState(tx).since + 1) }),
   );
 }

@@ -15,7 +15,7 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { removeAllKeys } from "../../models/keys/generic.ts";
-import { countPrefix, Keyspace } from "../../models/keys/rows.ts";
+import { keyCountPrefix, Keyspace } from "../../models/keys/rows.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import {
   childRowPrefix,
@@ -25,21 +25,21 @@ import {
 } from "../../models/namespaces/rows.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { AccessLogEntry } from "../../engine/auth/access-log.ts";
-import type { AccessState } from "../../engine/auth/access.ts";
+import type { AccessDenialEntry } from "../../engine/auth/access-log.ts";
+import type { StoredUserState } from "../../engine/auth/access.ts";
 import { usersPrefix } from "../../engine/auth/users.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
 import { withoutQuotas } from "./local-shard.ts";
 import type { LocalShard } from "./local-shard.ts";
 import {
-  identityKey,
+  shardIdentityKey,
   slotMapKey,
   decodePlacement,
-  reachedVersionKey,
+  completedMapVersionKey,
   readShardIdentity,
   rowsWithPrefix,
 } from "../../engine/layout/rows.ts";
@@ -61,7 +61,7 @@ const prefixes: readonly Key[] = [
   nextIdKey,
   childRowPrefix,
   slotMapKey,
-  reachedVersionKey,
+  completedMapVersionKey,
 ];
 const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
 
@@ -69,15 +69,15 @@ const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
 type Change = readonly [key: Key, value: Uint8Array | undefined];
 
 interface Calls {
-  all(database: string, rows: readonly Change[], given: AccessState | undefined): void;
+  all(database: string, rows: readonly Change[], given: StoredUserState | undefined): void;
   changed(changes: readonly Change[]): void;
-  given(state: AccessState | undefined): void;
-  denied(entry: AccessLogEntry): void;
+  given(state: StoredUserState | undefined): void;
+  denied(entry: AccessDenialEntry): void;
 }
 
 export interface MetaRowReplicatorDependencies {
   readonly users: Users;
-  readonly limits: Limits;
+  readonly limits: LimitEnforcer;
 }
 
 export class MetaRowReplicator {
@@ -173,7 +173,7 @@ export class MetaRowReplicator {
     await Promise.allSettled(calls);
   }
 
-  #receiveAll(database: string, rows: readonly Change[], given: AccessState | undefined): void {
+  #receiveAll(database: string, rows: readonly Change[], given: StoredUserState | undefined): void {
     const { shard, links } = this.#own;
     const identity = { database, shard: links.own };
     const known = readShardIdentity(shard.tip);
@@ -190,7 +190,7 @@ export class MetaRowReplicator {
       if (wanted === undefined) changes.set(key, undefined);
       else if (key !== slotMapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
     }
-    if (known === undefined) changes.set(identityKey, encodeJsonRowValue(identity));
+    if (known === undefined) changes.set(shardIdentityKey, encodeJsonRowValue(identity));
     this.#parts.users.follow(given);
     this.outdatedError = undefined;
     this.#receive([...changes]);
@@ -261,7 +261,7 @@ export class MetaRowReplicator {
           rowsWithPrefix(tx, childRowPrefix).map(([, row]) => decodeNamespace(row).id),
         );
         const nextId = nextNamespaceId(tx);
-        for (const [tail] of rowsWithPrefix(tx, countPrefix)) {
+        for (const [tail] of rowsWithPrefix(tx, keyCountPrefix)) {
           const space = new Keyspace(readKeyU32(tail, 0));
           const id = baseNamespaceId(space.namespaceId);
           // Keep ids from `nextId` on: a transaction can write keys of a new namespace before the

@@ -5,7 +5,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { readSlice } from "../../engine/admin/read-all-rows.ts";
+import { readRowsForTimeSlice } from "../../engine/admin/read-all-rows.ts";
 import type { LocalShard } from "./local-shard.ts";
 import { storedShardCount } from "../../engine/layout/rows.ts";
 
@@ -20,7 +20,7 @@ export class ShardVerifier {
   constructor(own: LocalShard) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("rows", {
-      slice: (_from, from) => readSlice(own.shard.current, from),
+      slice: (_from, from) => readRowsForTimeSlice(own.shard.current, from),
     });
   }
 

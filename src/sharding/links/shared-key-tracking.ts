@@ -3,7 +3,11 @@
  * have tracking clients.
  */
 import type { Links, LinkService } from "../../cluster/links.ts";
-import type { ChangedKey, KeyTracking, RemoteTrackers } from "../../engine/keys/key-tracking.ts";
+import type {
+  ChangedKey,
+  ClientCacheTracking,
+  RemoteCachingClients,
+} from "../../engine/keys/key-tracking.ts";
 import type { TransactionBranches } from "../transactions/branches.ts";
 
 interface Calls {
@@ -16,14 +20,14 @@ interface Calls {
   allChanged(): void;
 }
 
-export class SharedKeyTracking implements RemoteTrackers {
+export class SharedKeyTracking implements RemoteCachingClients {
   readonly #links: Links;
-  readonly #tracking: KeyTracking;
+  readonly #tracking: ClientCacheTracking;
   readonly #branches: TransactionBranches;
   readonly #service: LinkService<Calls>;
   readonly #tracked = new Set<number>();
 
-  constructor(links: Links, tracking: KeyTracking, branches: TransactionBranches) {
+  constructor(links: Links, tracking: ClientCacheTracking, branches: TransactionBranches) {
     this.#links = links;
     this.#tracking = tracking;
     this.#branches = branches;

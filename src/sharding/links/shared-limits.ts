@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { LinkService } from "../../cluster/links.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
 import type { LimitName } from "../../engine/limits/limit-names.ts";
-import type { Limits } from "../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { RateBucket } from "../../engine/limits/rate.ts";
 import type { LimitSubject } from "../../engine/limits/subject.ts";
 import type { LocalShard } from "./local-shard.ts";
@@ -33,7 +33,7 @@ interface Calls {
 
 export class SharedLimits {
   readonly #own: LocalShard;
-  readonly #limits: Limits;
+  readonly #limits: LimitEnforcer;
   readonly #service: LinkService<Calls>;
   /**
    * These three maps hold the usage that was already reported to, or received from, the other
@@ -46,7 +46,7 @@ export class SharedLimits {
   readonly #held: Map<string, Held>[];
   #isScheduled = false;
 
-  constructor(own: LocalShard, limits: Limits) {
+  constructor(own: LocalShard, limits: LimitEnforcer) {
     this.#own = own;
     this.#limits = limits;
     const { links } = own;

@@ -3,13 +3,13 @@
  * keys on any shard.
  */
 import type { Links } from "../../cluster/links.ts";
-import type { Scripts } from "../../engine/scripts/scripts.ts";
+import type { LuaScripts } from "../../engine/scripts/scripts.ts";
 
 interface Calls {
   remember(source: string): void;
 }
 
-export function shareScripts(links: Links, scripts: Scripts): void {
+export function shareScripts(links: Links, scripts: LuaScripts): void {
   const service = links.offer<Calls>("scripts", {
     remember: (_from, source) => scripts.remember(source, { isShared: true }),
   });

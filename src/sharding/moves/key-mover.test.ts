@@ -4,7 +4,7 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { elementRowPrefix, fieldRowPrefix } from "../../models/keys/rows.ts";
 import type { TestContext } from "node:test";
-import { incomingKeyKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { incomingKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const fields = Array.from({ length: 30 }, (_, n) => [`field${n}`, "x".repeat(100_000)]);
 
@@ -23,7 +23,10 @@ test("KeyMover moves a large hash in steps, with its expiry and without notifica
     client.pipeline("CONFIG SET notify-keyspace-events KEAn", "HELLO 3", "PSUBSCRIBE *"),
   );
   await all.spreadOver(2);
-  assert.deepEqual([all.keyCounts(), rows(fieldRowPrefix), rows(incomingKeyKind)], [[0, 1], 30, 0]);
+  assert.deepEqual(
+    [all.keyCounts(), rows(fieldRowPrefix), rows(incomingKeyPrefix)],
+    [[0, 1], 30, 0],
+  );
   const [length, ttl] = await all.until(client.pipeline("HLEN a", "PTTL a"));
   assert.ok(length === "30" && Number(ttl) > 8_000_000);
   assert.deepEqual(client.pushes, []);
@@ -51,7 +54,7 @@ for (const killed of [0, 1]) {
     void all.shards(0).spreadOver(2);
     while (rows(fieldRowPrefix) < 10) await all.time.advance(1);
     await all.restart(killed);
-    assert.deepEqual([rows(fieldRowPrefix), rows(incomingKeyKind)], [0, 0]);
+    assert.deepEqual([rows(fieldRowPrefix), rows(incomingKeyPrefix)], [0, 0]);
     assert.equal(await all.until(all.connect(1).call("HLEN a")), "30");
   });
 }

@@ -12,9 +12,9 @@ import { keySlot } from "../../base/crc16.ts";
 import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import { headerKey } from "../../models/keys/header.ts";
-import { readKeyCopy, readElementRows, replaceKey } from "../../models/keys/key-copies.ts";
-import type { ElementRow, KeyCopy } from "../../models/keys/key-copies.ts";
+import { keyNameFromHeader } from "../../models/keys/header.ts";
+import { readKeyForTransfer, readElementRows, replaceKey } from "../../models/keys/key-copies.ts";
+import type { ElementRow, KeyTransferData } from "../../models/keys/key-copies.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { fieldRowPrefix, headerRowPrefix, Keyspace } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -33,7 +33,7 @@ const SCAN_ROWS = 1024;
 type NamespacedKey = readonly [namespaceId: number, key: Key];
 
 /** A key and its contents. `isAhead` means that its elements were already sent separately. */
-type Moved = readonly [NamespacedKey, copy: KeyCopy, isAhead: boolean];
+type Moved = readonly [NamespacedKey, copy: KeyTransferData, isAhead: boolean];
 
 interface Calls {
   handOver(keys: readonly NamespacedKey[], version: number): void;
@@ -126,7 +126,7 @@ export class KeyMover {
       from = undefined;
       let bytes = 0;
       for (const [row, header] of shard.tip.range(start, fieldRowPrefix, { limit: SCAN_ROWS })) {
-        const key = headerKey(row.slice(headerRowPrefix.length + 4), header);
+        const key = keyNameFromHeader(row.slice(headerRowPrefix.length + 4), header);
         const owner = map.ownerOf(keySlot(keyToBytes(key)));
         byOwner.set(owner, byOwner.get(owner) ?? []);
         byOwner.get(owner)?.push([readKeyU32(row, headerRowPrefix.length), key]);
@@ -228,7 +228,7 @@ export class KeyMover {
     const { tip } = this.#host.shard;
     const space = new Keyspace(placed[0]);
     const key = placed[1];
-    const copy = readKeyCopy(tip, space, { key, header, bytesMax: STEP_BYTES / 2 });
+    const copy = readKeyForTransfer(tip, space, { key, header, bytesMax: STEP_BYTES / 2 });
     const prefix = elementsPrefix(space, key, header);
     const last = { after: copy.fields.at(-1)?.[0], bytesMax: 1 };
     if (!prefix || readElementRows(tip, prefix, last).length === 0) return [placed, copy, false];
@@ -241,7 +241,11 @@ export class KeyMover {
     return [placed, { header: copy.header, fields: [] }, true];
   }
 
-  #replace(tx: Transaction, [namespaceId, key]: NamespacedKey, copy: KeyCopy | undefined): void {
+  #replace(
+    tx: Transaction,
+    [namespaceId, key]: NamespacedKey,
+    copy: KeyTransferData | undefined,
+  ): void {
     const { clock, keys: watcher } = this.#host;
     replaceKey(tx, { space: new Keyspace(namespaceId), now: clock.now(), watcher }, { key, copy });
   }
@@ -251,6 +255,6 @@ function nameOf([namespaceId, key]: NamespacedKey): Key {
   return new Keyspace(namespaceId).header(key);
 }
 
-function bytesOf({ header, fields }: KeyCopy): number {
+function bytesOf({ header, fields }: KeyTransferData): number {
   return fields.reduce((sum, [tail, value]) => sum + tail.length + value.length, header.length);
 }

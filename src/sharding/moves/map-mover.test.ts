@@ -11,7 +11,7 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { versionOfStamp } from "../../shard/stamps.ts";
 import { withShardCount } from "../placement/plan.ts";
-import { slotMapKey, planKey } from "../../engine/layout/rows.ts";
+import { slotMapKey, shardPlanKey } from "../../engine/layout/rows.ts";
 
 const ENTRIES = 3_000;
 
@@ -92,7 +92,7 @@ test("maps that were all stored on the meta shard are read there, and then move"
   const old = { ...map.evenlyOver([0, 1, 2, 3]).toJSON(), version: map.version + 1 };
   const stored = all.engine(0).shardParts.shard.execute((tx) => {
     tx.put(slotMapKey, encodeJsonRowValue(old));
-    tx.delete(planKey);
+    tx.delete(shardPlanKey);
   });
   await all.until(stored);
   for (const shard of [0, 1, 2, 3]) await all.restart(shard);

@@ -28,7 +28,7 @@ import {
 import type { LocalShard } from "../links/local-shard.ts";
 import { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
-import { nextPlacementKey, receivedMapsKind, decodePlacement } from "../../engine/layout/rows.ts";
+import { nextPlacementKey, receivedMapsPrefix, decodePlacement } from "../../engine/layout/rows.ts";
 
 /**
  * The number of copy rounds before the ordered maps change their owner. The second round copies
@@ -143,7 +143,7 @@ export class OrderedMapMover {
     const { routes, links, shard } = this.#own;
     if (!routes.map.maps.isMoving) return [];
     return routes.map.mapSourcesOf(links.own).filter((source) => {
-      const row = shard.durable.get(receivedMapsKind + keyU8(source));
+      const row = shard.durable.get(receivedMapsPrefix + keyU8(source));
       return row === undefined || decodeJsonRowValue<number>(row) < routes.map.version;
     });
   }
@@ -175,7 +175,7 @@ export class OrderedMapMover {
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
       shard.stamps.advancePast(tx, stamp);
-      tx.put(receivedMapsKind + keyU8(source), encodeJsonRowValue(map.version));
+      tx.put(receivedMapsPrefix + keyU8(source), encodeJsonRowValue(map.version));
     });
   }
 

@@ -13,18 +13,18 @@ import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { causalCut } from "../../engine/backup/causal-cut.ts";
+import { findCausalCut } from "../../engine/backup/causal-cut.ts";
 import { GrowingStreamLog } from "../../engine/backup/growing-stream.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import {
   applyLog,
   missingShardError,
   incompleteCopyError,
-  otherLogError,
+  logMismatchError,
   nodeTooOldError,
 } from "../../engine/open/leave-cluster.ts";
 import type {
-  ApplyLogParts,
+  ApplyLogDependencies,
   DetachOptions,
   DetachConnection,
 } from "../../engine/open/leave-cluster.ts";
@@ -47,7 +47,7 @@ export interface AlignShardsDependencies extends Pick<
   readonly patienceMs?: number | undefined;
 }
 
-type InTime = NonNullable<ApplyLogParts["inTime"]>;
+type InTime = NonNullable<ApplyLogDependencies["inTime"]>;
 type Connected = StoppedShard & DetachConnection;
 
 /**
@@ -83,11 +83,11 @@ async function findCut(
 ): Promise<number[]> {
   const logs = shards.map(({ path, base, state, log, logMadeAt }) => {
     const isOwn = state === undefined ? base.appliedIndex === 0 : isSameLog(logMadeAt, state.log);
-    if (!isOwn) throw otherLogError(path);
+    if (!isOwn) throw logMismatchError(path);
     const heard = Math.max(base.appliedIndex, state?.stopped?.newest ?? 0);
     return new GrowingStreamLog(log, clock, async () => heard);
   });
-  const cut = await causalCut(logs, clock);
+  const cut = await findCausalCut(logs, clock);
   for (const [shard, { path, base }] of shards.entries()) {
     if (must(logs[shard]).first > base.appliedIndex + 1) throw nodeTooOldError(path);
   }

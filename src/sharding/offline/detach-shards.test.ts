@@ -5,7 +5,7 @@ import { logIndex } from "../../base/ids.ts";
 import { detachShards } from "./detach-shards.ts";
 import type { DetachShardsOptions } from "./detach-shards.ts";
 import { shardsOfNode } from "../../engine/layout/directories.ts";
-import { refuseHalfDetached } from "../../engine/open/shard-directories.ts";
+import { throwIfDetachInterrupted } from "../../engine/open/shard-directories.ts";
 
 const detached = [
   "data/shards/1 is detached from its cluster, with all records up to 1",
@@ -47,11 +47,11 @@ test("detachShards() resumes at the same cut wherever it was interrupted", async
       if (message === last) throw new Error("Killed");
     };
     await assert.rejects(detach({ connect, info }), /Killed/);
-    await assert.rejects(refuseHalfDetached(node.disk, "data"), /interrupted: run it again/);
+    await assert.rejects(throwIfDetachInterrupted(node.disk, "data"), /interrupted: run it again/);
     await node.write(0, 3);
     await node.write(1, 3);
     await detach({ connect });
-    await refuseHalfDetached(node.disk, "data");
+    await throwIfDetachInterrupted(node.disk, "data");
     assert.deepEqual([node.logged, node.applied], [detached, [2, 1]]);
     assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
   }

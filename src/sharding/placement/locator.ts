@@ -8,7 +8,7 @@ import type { Documents } from "../../engine/documents/documents.ts";
 import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
 import type {
   BucketLayout,
-  LocateTarget,
+  ShardLookupTarget,
   ShardLocator,
   ShardProcess,
 } from "../../engine/parts/shard-locations.ts";
@@ -46,7 +46,7 @@ export function createShardLocator(parts: LocatorDependencies): ShardLocator {
   };
 }
 
-function ownerOf(parts: LocatorDependencies, [kind, namespace, name]: LocateTarget): number {
+function ownerOf(parts: LocatorDependencies, [kind, namespace, name]: ShardLookupTarget): number {
   const { namespaces, shard, routes, topics } = parts;
   const id = tryOrUndefined(() => namespaces.find(shard.tip, namespace).id);
   if (id === undefined) return NO_OWNER;
@@ -62,7 +62,7 @@ function ownerOf(parts: LocatorDependencies, [kind, namespace, name]: LocateTarg
 
 function layoutOf(
   parts: LocatorDependencies,
-  [kind, namespace, name]: LocateTarget,
+  [kind, namespace, name]: ShardLookupTarget,
 ): BucketLayout | undefined {
   const {
     namespaces,

@@ -9,7 +9,12 @@ import { shardNumbers, META_SHARD, SHARDS_MAX, SlotMap } from "../../cluster/slo
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { decodeSlotMap, slotMapKey, planKey, storedShardCount } from "../../engine/layout/rows.ts";
+import {
+  decodeSlotMap,
+  slotMapKey,
+  shardPlanKey,
+  storedShardCount,
+} from "../../engine/layout/rows.ts";
 
 export interface ShardPlan extends ReplicaAssignment {
   /** The intended owner of each hash slot. This map never has slots in transit. */
@@ -29,7 +34,7 @@ type StoredPlan = Omit<ShardPlan, "map"> & { readonly map: StoredSlotMap };
 
 /** Returns the stored plan, or a plan that keeps the current slot map if none is stored. */
 export function readShardPlan(view: ReadView): ShardPlan {
-  const row = view.get(planKey);
+  const row = view.get(shardPlanKey);
   const stored = row && decodeJsonRowValue<StoredPlan>(row);
   if (stored !== undefined) return { ...stored, map: new SlotMap(stored.map) };
   return { map: decodeSlotMap(view.get(slotMapKey)).settled(), kept: 1, drained: [], pinned: [] };

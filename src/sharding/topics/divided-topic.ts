@@ -4,7 +4,7 @@ import { pushToMapList } from "../../base/maps.ts";
 import { awaitAllWrites, throwPartlyApplied } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { eventOperation } from "../../engine/operations/event-operations.ts";
+import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
@@ -73,7 +73,7 @@ export class DividedTopic {
    * table specifies.
    */
   async run(name: TopicCallName, args: TopicCallArguments<TopicCallName>): Promise<unknown> {
-    const { merge } = eventOperation(name);
+    const { merge } = eventOperationByName(name);
     if (merge === "group") await this.#ensureGroup(args[0] as string);
     if (merge === undefined || merge === "custom") return methodInvoker(name)(this, args);
     const results: readonly unknown[] = await this.#all(name, args);
@@ -187,7 +187,9 @@ export class DividedTopic {
     const asked = shardsOfTopic(this.#topic, partition).map((each) =>
       this.#parts.on(each, name, args),
     );
-    return eventOperation(name).writes(args) ? awaitAllWrites(asked) : allSettledOrThrow(asked);
+    return eventOperationByName(name).writes(args)
+      ? awaitAllWrites(asked)
+      : allSettledOrThrow(asked);
   }
 
   #ensureGroup(name: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** Merges the pages that several shards return for the same start position into one page. */
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
-import { pageLimit } from "../../engine/common/page.ts";
+import { resolvePageLimit } from "../../engine/common/page.ts";
 
 /** A position in a listing. Comparing ranks as strings gives the listing's order. */
 export interface RankedPosition {
@@ -26,7 +26,7 @@ export function mergePages<Item, Place extends RankedPosition>(
     .filter(({ place }) => end === undefined || place.rank <= end.rank)
     .sort((a, b) => byRank(a.place, b.place));
   const room = new PageByteBudget();
-  const limit = pageLimit(size.limit);
+  const limit = resolvePageLimit(size.limit);
   const count = found.findIndex(({ item }, at) => at >= limit || !room.take(size.bytesOf(item)));
   const taken = count < 0 ? found : found.slice(0, count);
   return {

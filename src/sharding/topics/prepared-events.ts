@@ -8,7 +8,7 @@ import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { Actor, AuditEntry, AuditLog } from "../../engine/auth/audit-log.ts";
+import type { AuditActor, AuditEntry, AuditLog } from "../../engine/auth/audit-log.ts";
 import { checkDuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
 import { eventsAuditEntry } from "../../engine/operations/audit-texts.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
@@ -66,7 +66,7 @@ export interface EventChangeCalls {
   /** Sends the results to the coordinator once the changes are durable. */
   applied(id: string, results: readonly TopicChangeResult[]): void;
   /** Sends an audit entry to the meta shard. */
-  audit(actor: Actor, entry: AuditEntry): void;
+  audit(actor: AuditActor, entry: AuditEntry): void;
 }
 
 export interface PreparedEventsDependencies extends TopicRoutingDependencies {

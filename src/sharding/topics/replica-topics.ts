@@ -1,6 +1,6 @@
 /** Serves stale reads of topics from this node's replicas of their shards. See node-replicas.ts. */
 import type { LinkService } from "../../cluster/links.ts";
-import { eventOperation } from "../../engine/operations/event-operations.ts";
+import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
@@ -36,7 +36,7 @@ type Shares = ReadonlyMap<number, readonly TopicPartitions[]>;
 export function isTopicRead(name: string, args: readonly unknown[]): boolean {
   if (name === "topics.call") {
     const [, call, given = []] = args as readonly [unknown, string, OperationArguments?];
-    return call === "countsOfTopics" || !eventOperation(call).writes(given);
+    return call === "countsOfTopics" || !eventOperationByName(call).writes(given);
   }
   if (name === "topic reads.read") return args[0] !== "step";
   return /^(?:topics\.counts|webhooks\.list|topic streams\.(?:replay|end))$/.test(name);

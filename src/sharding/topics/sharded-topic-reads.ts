@@ -10,10 +10,13 @@ import type { EventInspection } from "../../models/events/monitor/event-inspecti
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import { eventResponseBytes } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { pageLimit } from "../../engine/common/page.ts";
+import { resolvePageLimit } from "../../engine/common/page.ts";
 import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
 import { decodePageToken, encodePageToken } from "../../engine/monitor/page-token.ts";
-import { mergeSchedulePages, RUN_SCHEDULES_MAX } from "../../engine/monitor/schedule-lists.ts";
+import {
+  mergeSchedulePages,
+  SCHEDULES_PER_RUNS_PAGE_MAX,
+} from "../../engine/monitor/schedule-lists.ts";
 import {
   isDeadLetterCursor,
   mostFrequentErrors,
@@ -125,7 +128,7 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
   search(ids: TopicIds, query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const { routes, clock } = this.#parts;
     return routes.run({ topics: () => this.#find(ids) }, async () => {
-      const limit = pageLimit(query.limit);
+      const limit = resolvePageLimit(query.limit);
       const until = clock.monotonic() + SEARCH_MS;
       const runs = runsOf(this.#find(ids));
       let scanned = 0;
@@ -177,12 +180,15 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
 
   async schedules(...[ids, query]: Parameters<TopicReads["schedules"]>) {
     const read = (shard: number, own: TopicIds) => this.#read(shard, "schedules", own, query);
-    return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), pageLimit(query.limit));
+    return mergeSchedulePages(
+      await this.#each(this.#scheduled(ids), read),
+      resolvePageLimit(query.limit),
+    );
   }
 
   async runs(...[ids, query]: Parameters<TopicReads["runs"]>) {
     const read = (shard: number, own: TopicIds) => this.#read(shard, "runs", own, query);
-    const limit = Math.min(query.limit ?? Infinity, RUN_SCHEDULES_MAX);
+    const limit = Math.min(query.limit ?? Infinity, SCHEDULES_PER_RUNS_PAGE_MAX);
     return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), limit);
   }
 

@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { eventOperation } from "../../engine/operations/event-operations.ts";
+import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -103,7 +103,9 @@ export class TopicCalls {
     const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];
     const answered =
       name === "settleEncoded" ? unverifiedDeliveryOrigin(args[0] as string) : undefined;
-    const ids = answered ? [answered.topicId] : eventOperation(name).topics(args).flatMap(idOf);
+    const ids = answered
+      ? [answered.topicId]
+      : eventOperationByName(name).topics(args).flatMap(idOf);
     return heldTopics.whenFree(ids, run);
   }
 

@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { pushToMapList } from "../../base/maps.ts";
-import type { Actor } from "../../engine/auth/audit-log.ts";
+import type { AuditActor } from "../../engine/auth/audit-log.ts";
 import type { PublishReceipt } from "../../engine/events/events-api.ts";
 import { createRoutedEventsScope } from "../../engine/events/events-scope.ts";
 import type { DuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
@@ -44,7 +44,7 @@ export interface TopicChangeOptions {
    */
   readonly avoidsMeta?: boolean;
   /** The actor to record in the audit log. */
-  readonly actor?: Actor;
+  readonly actor?: AuditActor;
 }
 
 export type TopicChange = (Exclude<EventChange, { kind: "batch" }> | BatchChange) &

@@ -5,8 +5,8 @@
 import type { LinkService } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
-import { assumedNamespaceIn } from "../../engine/keys/assumed-namespace.ts";
-import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
+import { readExpectedNamespace } from "../../engine/keys/assumed-namespace.ts";
+import type { ExpectedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -30,7 +30,7 @@ import {
 
 export interface OperationRequest extends KeyAccess {
   readonly namespace: string;
-  readonly assumed: AssumedNamespace | undefined;
+  readonly assumed: ExpectedNamespace | undefined;
   /** The id of the caller's transaction, if it has one. */
   readonly transaction?: string | undefined;
   readonly name: KeyOperation;
@@ -59,7 +59,7 @@ export interface BranchCalls {
    * Makes the commit fail unless the namespaces have these ids after the commit-time operations
    * that were queued so far.
    */
-  assume(client: number, namespaces: readonly AssumedNamespace[]): void;
+  assume(client: number, namespaces: readonly ExpectedNamespace[]): void;
   prepare(client: number, decider: number, holdsNothing?: boolean): RankedCommitStamp | undefined;
   /** Waits until the preceding prepare() has its locks. See TransactionBranch.holdsLocks. */
   holdsLocks(client: number): boolean;
@@ -209,10 +209,10 @@ async function operate(
   return result;
 }
 
-function assume({ session }: TransactionBranch, namespaces: readonly AssumedNamespace[]): void {
+function assume({ session }: TransactionBranch, namespaces: readonly ExpectedNamespace[]): void {
   if (session.transaction === undefined) throw abortedError(reasonEnded);
   session.transaction.atCommit((tx) => {
-    const isTrue = namespaces.every(({ name, id }) => assumedNamespaceIn(tx, name).id === id);
+    const isTrue = namespaces.every(({ name, id }) => readExpectedNamespace(tx, name).id === id);
     if (!isTrue) throw abortedError(reasonNamespacesChanged);
   });
 }

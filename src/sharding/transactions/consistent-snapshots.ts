@@ -15,7 +15,7 @@ import { pushToMapList } from "../../base/maps.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { decisionKind, preparedKind } from "../../engine/layout/rows.ts";
+import { commitDecisionPrefix, preparedTransactionPrefix } from "../../engine/layout/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
@@ -163,7 +163,7 @@ export class ConsistentSnapshots {
     state.snapshot.pin();
     this.#parts.set(round, { state, members });
     this.#beginDelay(delayMs);
-    return prepared.deciders.filter(([id]) => !state.lacks(preparedKind + id));
+    return prepared.deciders.filter(([id]) => !state.lacks(preparedTransactionPrefix + id));
   }
 
   #beginDelay(ms: number): void {
@@ -182,10 +182,10 @@ export class ConsistentSnapshots {
   async #committed(round: number, ids: readonly string[]): Promise<readonly string[]> {
     const { state } = this.#partOf(round);
     const { current } = this.#host.shard;
-    const found = ids.filter((id) => !state.lacks(decisionKind + id));
+    const found = ids.filter((id) => !state.lacks(commitDecisionPrefix + id));
     // Wait until the decisions are durable, because readers on other shards would not learn of a
     // rollback here.
-    const isDurable = found.every((id) => current.get(decisionKind + id) !== undefined);
+    const isDurable = found.every((id) => current.get(commitDecisionPrefix + id) !== undefined);
     if (!isDurable) await state.pending?.settled;
     return found;
   }
@@ -195,7 +195,7 @@ export class ConsistentSnapshots {
     const writes = new WriteOverlay();
     const { operation } = this.#trials.run(state.now, state, (tx) => {
       for (const id of ids)
-        applyPreparedWrites(tx, must(state.get(preparedKind + id)), this.#host.keys);
+        applyPreparedWrites(tx, must(state.get(preparedTransactionPrefix + id)), this.#host.keys);
     });
     operation.peek(writes);
     for (const member of members) member.snapshot.extend(writes);

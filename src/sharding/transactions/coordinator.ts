@@ -17,7 +17,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
+import type { ExpectedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { TransactionBranch } from "./branch.ts";
 import type { BeginRequest, CommitResult } from "./branch-messages.ts";
@@ -316,7 +316,7 @@ export class Coordinator implements TransactionControl {
    * Makes the commit fail unless the namespaces have the ids that the transaction has used for
    * them. See BranchCalls.assume().
    */
-  async assume(namespaces: readonly AssumedNamespace[]): Promise<void> {
+  async assume(namespaces: readonly ExpectedNamespace[]): Promise<void> {
     this.use(META_SHARD, true);
     await this.#service.call(META_SHARD, "assume", this.client, namespaces);
   }

@@ -10,7 +10,7 @@ import { must } from "../../base/assert.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShard } from "../links/local-shard.ts";
-import { decisionKind, noBytes, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { commitDecisionPrefix, noBytes, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const SWEEP_MS = 1_000;
 const SWEEP_ROWS = 2_000;
@@ -38,7 +38,7 @@ export class CommitDecisions {
     this.#service = own.links.offer<Calls>("decisions", {
       outcome: async (_from, id) => {
         host.abort(id);
-        const isCommitted = own.shard.tip.get(decisionKind + id) !== undefined;
+        const isCommitted = own.shard.tip.get(commitDecisionPrefix + id) !== undefined;
         await own.shard.tipDurable();
         return isCommitted;
       },
@@ -49,7 +49,7 @@ export class CommitDecisions {
 
   commit(tx: Transaction, id: string): void {
     tx.useReserve(ROW_BYTES);
-    tx.put(decisionKind + id, noBytes);
+    tx.put(commitDecisionPrefix + id, noBytes);
     this.#sweepSoon();
   }
 
@@ -72,16 +72,16 @@ export class CommitDecisions {
   async #forget(): Promise<void> {
     const { shard, routes } = this.#own;
     for (;;) {
-      const ids = rowsWithPrefix(shard.current, decisionKind, SWEEP_ROWS).map(([id]) => id);
+      const ids = rowsWithPrefix(shard.current, commitDecisionPrefix, SWEEP_ROWS).map(([id]) => id);
       if (ids.length === 0) break;
       const asked = routes.map.shards.map((each) => this.#service.call(each, "prepared"));
       const needed = new Set((await Promise.all(asked)).flat());
       await shard.execute((tx) => {
-        for (const id of ids) if (!needed.has(id)) tx.delete(decisionKind + id);
+        for (const id of ids) if (!needed.has(id)) tx.delete(commitDecisionPrefix + id);
       });
       if (ids.length < SWEEP_ROWS || needed.has(must(ids[0]))) break;
     }
     this.#isSweeping = false;
-    if (rowsWithPrefix(shard.tip, decisionKind, 1).length > 0) this.#sweepSoon();
+    if (rowsWithPrefix(shard.tip, commitDecisionPrefix, 1).length > 0) this.#sweepSoon();
   }
 }

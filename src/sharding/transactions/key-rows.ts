@@ -3,7 +3,7 @@
  */
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { headerExpiry, headerKey } from "../../models/keys/header.ts";
+import { headerExpiry, keyNameFromHeader } from "../../models/keys/header.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { addToKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
@@ -53,7 +53,7 @@ export function parseHeaderRowKey(name: Key): { readonly namespaceId: number; re
  */
 export function elementsPrefixOfHeader(name: Key, header: Uint8Array): Key | undefined {
   const { namespaceId, tail } = parseHeaderRowKey(name);
-  return elementsPrefix(new Keyspace(namespaceId), headerKey(tail, header), header);
+  return elementsPrefix(new Keyspace(namespaceId), keyNameFromHeader(tail, header), header);
 }
 
 export function readRows(view: ReadView, requests: readonly RowRequest[]): RowReply[] {

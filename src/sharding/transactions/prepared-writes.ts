@@ -17,7 +17,7 @@ import { bucketIdOfTotalsKey, bucketTotalsKey } from "../../models/documents/row
 import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { addToKeyCounts, decodeKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
-import { countPrefix, expiryPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
+import { keyCountPrefix, expiryPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
 import { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -131,12 +131,12 @@ function statisticsChanges(operation: Operation, tip: ReadView): StatisticsChang
 
 function countChanges(operation: Operation, tip: ReadView): CountChange[] {
   const rows = new Set<Key>();
-  const note = (row: Key): void => void (row.startsWith(countPrefix) && rows.add(row));
+  const note = (row: Key): void => void (row.startsWith(keyCountPrefix) && rows.add(row));
   operation.peek({ put: note, delete: note, deleteRange: () => {} });
   return [...rows].map((row) => {
     const before = decodeKeyCounts(tip.get(row));
     const after = decodeKeyCounts(operation.get(row));
-    const namespaceId = readKeyU32(row, countPrefix.length);
+    const namespaceId = readKeyU32(row, keyCountPrefix.length);
     return [namespaceId, after.keys - before.keys, after.timed - before.timed];
   });
 }
@@ -156,7 +156,7 @@ export function applyPreparedWrites(
   decodeMutations(row.subarray(mutationsAt), {
     put: (key, value) => {
       if (bucketIdOfTotalsKey(key) !== undefined) return;
-      if (counts !== undefined && key.startsWith(countPrefix)) return;
+      if (counts !== undefined && key.startsWith(keyCountPrefix)) return;
       tx.put(key, value);
       if (!key.startsWith(expiryPrefix)) return;
       tx.onApplied(() => watcher.expiresAt(readExpiryKey(key).at));

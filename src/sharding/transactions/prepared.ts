@@ -25,7 +25,7 @@ import {
   TrialRunner,
 } from "./prepared-writes.ts";
 import { RowFootprint } from "./row-footprint.ts";
-import { preparedKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const OUTCOME_TIMEOUT_MS = 5_000;
 
@@ -83,7 +83,7 @@ export class PreparedTransactions {
     this.finishers = { ...finishers };
     this.#own = own;
     this.#decisions = decisions;
-    for (const [id, row] of rowsWithPrefix(own.shard.tip, preparedKind)) {
+    for (const [id, row] of rowsWithPrefix(own.shard.tip, preparedTransactionPrefix)) {
       const { decider, lock, held } = readPreparedHeader(row);
       const locked = { lock: own.locks.take(lock), footprint: new RowFootprint(held) };
       this.#remember({ id, decider, coordinator: undefined, ...locked }, held ? [onRecovered] : []);
@@ -123,7 +123,7 @@ export class PreparedTransactions {
     const row = encodePreparedWrites(promised, trial, shard.tip);
     shard.run((tx) => {
       if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
-      tx.put(preparedKind + promised.id, row);
+      tx.put(preparedTransactionPrefix + promised.id, row);
     });
     const entry = this.#remember(promised, hooksOf(trial.operation));
     return shard.tipDurable().catch((error: unknown) => {
@@ -186,7 +186,7 @@ export class PreparedTransactions {
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
     const { shard, locks, held, keys, namespaces } = this.#own;
-    const key = preparedKind + entry.id;
+    const key = preparedTransactionPrefix + entry.id;
     const finish = (tx: Transaction): void => {
       tx.useReserve();
       const row = isCommitted ? must(tx.get(key)) : undefined;

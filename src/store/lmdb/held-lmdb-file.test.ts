@@ -7,7 +7,7 @@ import { hasCode } from "../../../test/support/test-shard.ts";
 import { logIndex } from "../../base/ids.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import type { Mutation } from "../base-tree.ts";
-import { HeldLmdbFile } from "./held-lmdb-file.ts";
+import { LmdbFileSnapshot } from "./held-lmdb-file.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
 
 const rowCount = 300;
@@ -18,14 +18,14 @@ function rows(fill: number): Mutation[] {
   });
 }
 
-test("HeldLmdbFile reads one commit while later commits are made", async (t) => {
+test("LmdbFileSnapshot reads one commit while later commits are made", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-held-"));
   t.after(() => rm(parent, { recursive: true }));
-  await assert.rejects(HeldLmdbFile.open(new RealDisk(), parent), hasCode("NOT_FOUND"));
+  await assert.rejects(LmdbFileSnapshot.open(new RealDisk(), parent), hasCode("NOT_FOUND"));
   for (const name of ["data", "copy"]) await mkdir(join(parent, name));
   const tree = openLmdbTree(join(parent, "data"));
   for (let index = 1; index <= 3; index++) await tree.write(rows(index), logIndex(index));
-  const held = await HeldLmdbFile.open(new RealDisk(), join(parent, "data"));
+  const held = await LmdbFileSnapshot.open(new RealDisk(), join(parent, "data"));
   assert.deepEqual([held.appliedMin, held.appliedMax], [3, 3]);
   const pieces: Buffer[] = [];
   let index = 4;

@@ -27,7 +27,7 @@ interface Commit {
   readonly bytes: Buffer;
 }
 
-export class HeldLmdbFile {
+export class LmdbFileSnapshot {
   /**
    * The last log record applied to the pinned commit has an index between `appliedMin` and
    * `appliedMax`.
@@ -55,7 +55,7 @@ export class HeldLmdbFile {
    * Pins the newest commit of the tree in `directory`, so that it stays readable. Throws NOT_FOUND
    * when there is no tree.
    */
-  static async open(disk: Disk, directory: string): Promise<HeldLmdbFile> {
+  static async open(disk: Disk, directory: string): Promise<LmdbFileSnapshot> {
     const environment = openEnvironment(directory, { readOnly: true });
     let reader: Transaction | undefined;
     let file: DiskFile | undefined;
@@ -65,7 +65,7 @@ export class HeldLmdbFile {
       reader = environment.rows.useReadTransaction();
       file = await disk.open(join(directory, "base.mdb"), { mode: "read" });
       const commit = await newestCommit(file);
-      return new HeldLmdbFile(environment, { reader, file, commit, appliedMin });
+      return new LmdbFileSnapshot(environment, { reader, file, commit, appliedMin });
     } catch (error) {
       reader?.done();
       await file?.close();

@@ -23,10 +23,10 @@ import type { Database, RootDatabase, RootDatabaseOptions } from "lmdb";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { checkFreeDescriptors } from "../../ports/open-files.ts";
-import type { DamageNamer } from "../name-damage.ts";
+import type { DamagedRowDescriber } from "../name-damage.ts";
 import { isDiskAlmostFull, lmdbError } from "./lmdb-errors.ts";
 import { checkLmdbFile, syncDirectory } from "./lmdb-file.ts";
-import { mapBytesFor } from "./map-size.ts";
+import { initialMemoryMapBytes } from "./map-size.ts";
 import { latin1KeyEncoder, RowCodec } from "./row-codec.ts";
 
 /**
@@ -70,7 +70,7 @@ export interface LmdbEnvironment {
 
 export interface EnvironmentOptions {
   readonly readOnly?: boolean;
-  readonly nameDamage?: DamageNamer | undefined;
+  readonly nameDamage?: DamagedRowDescriber | undefined;
   /** The initial size of the memory map. The default is proportional to the file's size. */
   readonly mapBytes?: number;
 }
@@ -101,7 +101,7 @@ export function openEnvironment(
       permissionsMode: 0o600,
       maxDbs: 2,
       maxReaders: readersMax,
-      mapSize: options.mapBytes ?? mapBytesFor(file),
+      mapSize: options.mapBytes ?? initialMemoryMapBytes(file),
     };
     checkFreeDescriptors(descriptorsMin, `Cannot open the base tree ${file}`);
     const root = open(rootSettings);

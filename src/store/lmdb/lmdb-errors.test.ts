@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CronosError } from "../../base/errors.ts";
-import { commitFailure, lmdbError } from "./lmdb-errors.ts";
+import { commitFailureCause, lmdbError } from "./lmdb-errors.ts";
 
 const file = join(tmpdir(), "base.mdb");
 
@@ -31,9 +31,9 @@ test("lmdbError() returns a CronosError unchanged", () => {
   assert.equal(lmdbError(error, "read", file), error);
 });
 
-test("commitFailure() waits for the reason that a rejection carries", async () => {
+test("commitFailureCause() waits for the reason that a rejection carries", async () => {
   const reason = new Error("reason");
   const rejection = Object.assign(new Error("general"), { commitError: Promise.reject(reason) });
-  assert.equal(await commitFailure(rejection), reason);
-  assert.equal(await commitFailure(reason), reason);
+  assert.equal(await commitFailureCause(rejection), reason);
+  assert.equal(await commitFailureCause(reason), reason);
 });

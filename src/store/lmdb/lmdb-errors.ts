@@ -41,7 +41,7 @@ export function lmdbError(thrown: unknown, what: string, file: string): CronosEr
 }
 
 /** Returns the cause of a failed commit, which lmdb-js provides in the `commitError` promise. */
-export async function commitFailure(rejection: unknown): Promise<unknown> {
+export async function commitFailureCause(rejection: unknown): Promise<unknown> {
   if (!isError(rejection) || !("commitError" in rejection)) return rejection;
   try {
     await rejection.commitError;

@@ -7,7 +7,7 @@ import type { RangeOptions as LmdbRange } from "lmdb";
 import type { Key } from "../../base/key.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import type { RangeOptions, Row } from "../base-tree.ts";
-import { borrowedRow } from "../borrowed-row.ts";
+import { createBorrowedRow } from "../borrowed-row.ts";
 import { unreadableRow } from "../unreadable-row.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
@@ -60,7 +60,7 @@ export class LmdbRows implements IterableIterator<Row> {
     const codec = this.#codec;
     const value = this.#borrows ? codec.borrowIfIntact(key, size) : codec.takeIfIntact(key, size);
     if (value !== undefined) {
-      return { done: false, value: this.#borrows ? borrowedRow(key, value) : [key, value] };
+      return { done: false, value: this.#borrows ? createBorrowedRow(key, value) : [key, value] };
     }
     return { done: false, value: unreadableRow(key, () => codec.corruption(key)) };
   }

@@ -30,24 +30,24 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
-  FlushPace,
+  FlushBatchSizer,
   RangeOptions,
   Row,
   TreeSnapshot,
 } from "../base-tree.ts";
-import type { KeySpan } from "../range-tombstones.ts";
+import type { RowKeyRange } from "../range-tombstones.ts";
 import { openEnvironment, pinnedCommitsMax, putMeta, readMeta } from "./lmdb-environment.ts";
 import type { EnvironmentOptions, LmdbEnvironment } from "./lmdb-environment.ts";
-import { commitFailure, diskFreeBytes, lmdbError } from "./lmdb-errors.ts";
+import { commitFailureCause, diskFreeBytes, lmdbError } from "./lmdb-errors.ts";
 import { syncLastCommit } from "./lmdb-file.ts";
 import { readMapUsage, readStats } from "./lmdb-stats.ts";
 import { LmdbRows, noRows } from "./lmdb-rows.ts";
 import { checkMapCanGrow } from "./map-size.ts";
 import { PinnedCommit } from "./pinned-commit.ts";
-import { ReplacedPages } from "./replaced-pages.ts";
+import { ReplacedPageCounter } from "./replaced-pages.ts";
 import type { PinnedPages } from "./replaced-pages.ts";
 import { RowCache } from "./row-cache.ts";
-import { SliceWriter } from "./slice-writer.ts";
+import { FlushSliceWriter } from "./slice-writer.ts";
 
 /**
  * The bounds on the rows per slice (one commit of a flush). The minimum blocks the event loop for
@@ -80,11 +80,11 @@ export class LmdbTree implements BaseTree {
   #environment: LmdbEnvironment;
   #appliedIndex: LogIndex;
   #writing: Promise<void> | undefined = undefined;
-  #writer: SliceWriter | undefined = undefined;
+  #writer: FlushSliceWriter | undefined = undefined;
   /** The shared read transaction of the newest commit, while anything uses it. */
   #newestPin: PinnedCommit | undefined = undefined;
   readonly #pins = new Set<PinnedCommit>();
-  readonly #replaced: ReplacedPages;
+  readonly #replaced: ReplacedPageCounter;
   /** The last successful commit, which serves reads after a commit has failed. */
   #lastCommit: PinnedCommit | undefined = undefined;
   /**
@@ -101,7 +101,7 @@ export class LmdbTree implements BaseTree {
     this.#environment = open();
     this.#appliedIndex = logIndex(readMeta(this.#environment, "applied") ?? 0);
     this.#stats = readStats(this.#environment);
-    this.#replaced = new ReplacedPages(this.#environment);
+    this.#replaced = new ReplacedPageCounter(this.#environment);
   }
 
   get appliedIndex(): LogIndex {
@@ -124,7 +124,7 @@ export class LmdbTree implements BaseTree {
   async write(
     mutations: Iterable<Mutation>,
     appliedIndex: LogIndex,
-    pace?: FlushPace,
+    pace?: FlushBatchSizer,
   ): Promise<void> {
     assert(!this.#isClosed, "Tree must not be written after close()");
     assert(this.#writing === undefined, "Only one write may run at a time");
@@ -183,7 +183,7 @@ export class LmdbTree implements BaseTree {
     return typeof size === "number" ? codec.take(key, size) : undefined;
   }
 
-  #range(span: KeySpan, options: RangeOptions, pin = this.#lastCommit): Iterable<Row> {
+  #range(span: RowKeyRange, options: RangeOptions, pin = this.#lastCommit): Iterable<Row> {
     this.#checkReadable();
     if (span.end !== undefined && span.end <= span.start) return noRows;
     return new LmdbRows(this.#environment, span, pin === undefined ? options : { ...options, pin });
@@ -197,14 +197,14 @@ export class LmdbTree implements BaseTree {
   async #write(
     mutations: Iterable<Mutation>,
     appliedIndex: LogIndex,
-    pace?: FlushPace,
+    pace?: FlushBatchSizer,
   ): Promise<void> {
     if (this.#lastCommit !== undefined || this.#unavailable !== undefined) await this.#reopen();
     // Clear stale reader slots, such as those of a killed backup, which would prevent the reuse of
     // pages.
     this.#environment.root.readerCheck();
     const { file } = this.#environment;
-    const writer = new SliceWriter(this.#environment, this.#cache, mutations);
+    const writer = new FlushSliceWriter(this.#environment, this.#cache, mutations);
     this.#writer = writer;
     do {
       const rows = sliceRows(file, pace?.() ?? 0);
@@ -255,7 +255,7 @@ export class LmdbTree implements BaseTree {
       this.#cache.clear();
       this.#lastCommit = before;
       this.#newestPin = before;
-      throw lmdbError(await commitFailure(error), "write to", file);
+      throw lmdbError(await commitFailureCause(error), "write to", file);
     }
     // Without a reset, reads in the rest of this tick would still see the previous commit.
     rows.resetReadTxn();
@@ -296,7 +296,7 @@ function sliceRows(file: string, wanted: number): number {
 /** The functions through which a snapshot uses its tree. */
 interface SnapshotReader {
   get(key: Key, pin: PinnedCommit): Uint8Array | undefined;
-  range(span: KeySpan, options: RangeOptions, pin: PinnedCommit): Iterable<Row>;
+  range(span: RowKeyRange, options: RangeOptions, pin: PinnedCommit): Iterable<Row>;
   release(pin: PinnedCommit): void;
 }
 

@@ -8,21 +8,21 @@ import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
 import { addressSpace } from "../../ports/address-space.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
-import { checkMapCanGrow, mapBytesFor } from "./map-size.ts";
+import { checkMapCanGrow, initialMemoryMapBytes } from "./map-size.ts";
 
 const GIB = 2 ** 30;
 const raspberryPi = { limit: 512 * GIB, isAdjustable: false, used: 20 * GIB };
 
-test("mapBytesFor() is proportional to the file, and throws if the address space is too small", async (t) => {
+test("initialMemoryMapBytes() is proportional to the file, and throws if the address space is too small", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-map-"));
   t.after(() => rm(directory, { recursive: true }));
   const file = join(directory, "base.mdb");
-  assert.equal(mapBytesFor(file, raspberryPi), GIB);
+  assert.equal(initialMemoryMapBytes(file, raspberryPi), GIB);
   await writeFile(file, "");
   await truncate(file, 2 * GIB);
-  assert.equal(mapBytesFor(file, raspberryPi), 8 * GIB);
-  assert.equal(mapBytesFor(file, { ...raspberryPi, used: 506 * GIB }), 3 * GIB);
-  assert.throws(() => mapBytesFor(file, { ...raspberryPi, used: 510 * GIB }), {
+  assert.equal(initialMemoryMapBytes(file, raspberryPi), 8 * GIB);
+  assert.equal(initialMemoryMapBytes(file, { ...raspberryPi, used: 506 * GIB }), 3 * GIB);
+  assert.throws(() => initialMemoryMapBytes(file, { ...raspberryPi, used: 510 * GIB }), {
     code: "OVERLOADED",
     message: /522240 of 524288 MB of address space are taken; open fewer databases/,
   });

@@ -29,7 +29,7 @@ export interface MemoryMapUsage {
 }
 
 /** Returns the initial map size for `file`. Throws OVERLOADED if the address space is too small. */
-export function mapBytesFor(file: string, space = addressSpace()): number {
+export function initialMemoryMapBytes(file: string, space = addressSpace()): number {
   const size = existsSync(file) ? statSync(file).size : 0;
   const bytes = Math.min(Math.max(mapBytesMin, headroomFactor * size), largestMap(space));
   const needed = size + growthBytesMin;

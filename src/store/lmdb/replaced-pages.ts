@@ -5,7 +5,7 @@
 import { replacedPageBytes } from "./lmdb-stats.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 
-export class ReplacedPages {
+export class ReplacedPageCounter {
   #bytes = 0;
   /** The previous result of replacedPageBytes(). */
   #seen: number;
@@ -48,10 +48,10 @@ export class ReplacedPages {
 
 /** The pages that one snapshot pins. */
 export class PinnedPages {
-  readonly #replaced: ReplacedPages;
+  readonly #replaced: ReplacedPageCounter;
   readonly #bytesBefore: number;
 
-  constructor(replaced: ReplacedPages) {
+  constructor(replaced: ReplacedPageCounter) {
     this.#replaced = replaced;
     this.#bytesBefore = replaced.bytes;
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { Key } from "../../base/key.ts";
-import type { Entry } from "../base-tree.ts";
+import type { ValueOrTombstone } from "../base-tree.ts";
 import { packKey } from "../packed-key.ts";
 import { RowCache } from "./row-cache.ts";
 
@@ -40,7 +40,7 @@ test("RowCache never returns a value that differs from the tree", () => {
         } else if (kind === "read") {
           reads++;
           const found = cache.get(key);
-          const expected: Entry = tree.get(key) ?? null;
+          const expected: ValueOrTombstone = tree.get(key) ?? null;
           if (found === undefined) cache.add(key, expected);
           else hits++;
           if (found !== undefined) assert.deepEqual(found, expected);

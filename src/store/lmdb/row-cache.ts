@@ -16,7 +16,7 @@
  */
 import { bufferView } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
-import type { Entry } from "../base-tree.ts";
+import type { ValueOrTombstone } from "../base-tree.ts";
 import { packKey } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
@@ -42,7 +42,7 @@ export interface RowChange {
   readonly key: Key;
   /** The hash of the packed key. */
   readonly hash: number;
-  readonly entry: Entry;
+  readonly entry: ValueOrTombstone;
 }
 
 export class RowCache {
@@ -68,7 +68,7 @@ export class RowCache {
    * Returns a copy of the value, null if the row is known to be absent, or undefined on a cache
    * miss.
    */
-  get(text: Key): Entry | undefined {
+  get(text: Key): ValueOrTombstone | undefined {
     const key = packKey(text);
     const at = this.#find(key);
     if (at < 0) return undefined;
@@ -77,7 +77,7 @@ export class RowCache {
   }
 
   /** Caches the result of a read. The key must not be in the cache yet. */
-  add(text: Key, value: Entry): void {
+  add(text: Key, value: ValueOrTombstone): void {
     const key = packKey(text);
     const words = 1 + key.wordCount + wordsOf(value?.length ?? 0);
     if (words > Math.min(ENTRY_WORDS_MAX, this.#wordsMax)) return;
@@ -93,7 +93,7 @@ export class RowCache {
    * Updates the entry of a row that was written, or deleted if `value` is null. Uncached rows are
    * ignored.
    */
-  changed(text: Key, value: Entry): void {
+  changed(text: Key, value: ValueOrTombstone): void {
     const key = packKey(text);
     const at = this.#find(key);
     if (at < 0) return;
@@ -190,7 +190,7 @@ export class RowCache {
     }
   }
 
-  #writeValue(at: number, key: PackedKey, value: Entry): void {
+  #writeValue(at: number, key: PackedKey, value: ValueOrTombstone): void {
     this.#ring[at] = value === null ? NO_ROW : value.length;
     if (value !== null) this.#ringBytes.set(value, 4 * (at + 1 + key.wordCount));
   }

@@ -17,7 +17,7 @@ import { must } from "../../base/assert.ts";
 import { decodeLatin1 } from "../../base/buffer-view.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { StorageDamage, DamageNamer } from "../name-damage.ts";
+import type { StorageDamage, DamagedRowDescriber } from "../name-damage.ts";
 import { rowChecksum } from "./row-checksum.ts";
 
 /** The size of the checksum that follows each stored value. */
@@ -55,7 +55,7 @@ export const latin1KeyEncoder = {
 
 export class RowCodec {
   readonly #file: string;
-  readonly #nameDamage: DamageNamer | undefined;
+  readonly #nameDamage: DamagedRowDescriber | undefined;
   #isNaming = false;
   #read: Uint8Array | undefined = undefined;
   /** Cached views of the start of lmdb-js's read buffer, by length. */
@@ -63,7 +63,7 @@ export class RowCodec {
   #viewed: Uint8Array | undefined = undefined;
 
   /** `file` is the path to show in error messages. */
-  constructor(file: string, nameDamage?: DamageNamer) {
+  constructor(file: string, nameDamage?: DamagedRowDescriber) {
     this.#file = file;
     this.#nameDamage = nameDamage;
   }

@@ -9,10 +9,10 @@ import { assert } from "../../base/assert.ts";
 import { bufferView } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
 import { keyBytesMax } from "../base-tree.ts";
-import type { Entry, Mutation } from "../base-tree.ts";
+import type { ValueOrTombstone, Mutation } from "../base-tree.ts";
 import { packKey } from "../packed-key.ts";
 import { PREFETCH_ROWS } from "../prefetch.ts";
-import type { KeySpan } from "../range-tombstones.ts";
+import type { RowKeyRange } from "../range-tombstones.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { LmdbRows } from "./lmdb-rows.ts";
 import type { RowCache, RowChange } from "./row-cache.ts";
@@ -22,13 +22,13 @@ const SLICE_BYTES_MAX = 1024 * 1024;
 /** The cost of opening a cursor for a deleted range, counted in rows. */
 const RANGE_ROWS = 4;
 
-export class SliceWriter {
+export class FlushSliceWriter {
   readonly #environment: LmdbEnvironment;
   readonly #cache: RowCache;
   readonly #mutations: Iterator<Mutation>;
   #next: IteratorResult<Mutation, unknown>;
   /** The remainder of a range deletion that the previous slice did not finish. */
-  #rangeLeft: KeySpan | undefined = undefined;
+  #rangeLeft: RowKeyRange | undefined = undefined;
   #rowsLeft = 0;
   #bytes = 0;
   /** The writes that have not been applied to the row cache yet. */
@@ -93,7 +93,7 @@ export class SliceWriter {
     if (isValid) this.#write(key, mutation.kind === "put" ? mutation.value : null);
   }
 
-  #removeRange(range: KeySpan): void {
+  #removeRange(range: RowKeyRange): void {
     this.#rangeLeft = undefined;
     if (range.end !== undefined && range.end <= range.start) return;
     for (const key of LmdbRows.keys(this.#environment, range)) {
@@ -105,7 +105,7 @@ export class SliceWriter {
     }
   }
 
-  #write(key: Key, entry: Entry): void {
+  #write(key: Key, entry: ValueOrTombstone): void {
     const { rows, codec } = this.#environment;
     this.#rowsLeft--;
     if (this.#first === "") this.#first = key;

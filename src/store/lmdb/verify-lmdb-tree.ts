@@ -7,7 +7,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../base-tree.ts";
-import type { DamageNamer } from "../name-damage.ts";
+import type { DamagedRowDescriber } from "../name-damage.ts";
 import { onNextTick } from "../../ports/machine-time.ts";
 import { openEnvironment, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
@@ -54,7 +54,7 @@ export async function verifyLmdbTree(
   directory: string,
   nameRow?: RowNamer,
 ): Promise<LmdbTreeReport> {
-  const nameDamage: DamageNamer = ({ key }) => key && nameRow?.(view, key);
+  const nameDamage: DamagedRowDescriber = ({ key }) => key && nameRow?.(view, key);
   const environment = openEnvironment(directory, { readOnly: true, nameDamage });
   const view: ReadView = new LmdbTree(() => environment);
   try {

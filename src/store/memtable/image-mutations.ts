@@ -6,8 +6,8 @@ import type { Mutation } from "../base-tree.ts";
 import type { MemtableImage } from "../memtable.ts";
 import { TreeCursor } from "../ordered-tree.ts";
 import { PREFETCH_ROWS } from "../prefetch.ts";
-import type { HiddenRanges, KeySpan } from "../range-tombstones.ts";
-import { SpanCursor } from "./rows-cursor.ts";
+import type { DeletedRanges, RowKeyRange } from "../range-tombstones.ts";
+import { KeyIdRangeCursor } from "./rows-cursor.ts";
 import { DELETED } from "./versioned-rows.ts";
 
 /** Returns all mutations of the image. `onMutation` is called before each mutation is yielded. */
@@ -22,10 +22,10 @@ interface ImageSource {
 
 export class ImageMutations implements Iterable<Mutation> {
   readonly #source: ImageSource;
-  readonly #spans: readonly KeySpan[];
+  readonly #spans: readonly RowKeyRange[];
 
   /** `spans` are the key ranges to include. They must be in key order and must not overlap. */
-  constructor(source: ImageSource, spans: readonly KeySpan[]) {
+  constructor(source: ImageSource, spans: readonly RowKeyRange[]) {
     this.#source = source;
     this.#spans = spans;
   }
@@ -33,7 +33,7 @@ export class ImageMutations implements Iterable<Mutation> {
   /**
    * Returns only the mutations within the given key ranges. Entries between them are not visited.
    */
-  within(spans: readonly KeySpan[]): ImageMutations {
+  within(spans: readonly RowKeyRange[]): ImageMutations {
     return new ImageMutations(this.#source, spans);
   }
 
@@ -46,7 +46,7 @@ export class ImageMutations implements Iterable<Mutation> {
         yield range;
       }
     }
-    const cursor = new SpanCursor(rows);
+    const cursor = new KeyIdRangeCursor(rows);
     for (const span of this.#spans) {
       for (cursor.seek(span); cursor.id !== 0;) {
         const mutations = nextEntries(image, cursor);
@@ -59,7 +59,7 @@ export class ImageMutations implements Iterable<Mutation> {
   }
 }
 
-function nextEntries(image: MemtableImage, cursor: SpanCursor): Mutation[] {
+function nextEntries(image: MemtableImage, cursor: KeyIdRangeCursor): Mutation[] {
   const { rows } = image;
   const ids: number[] = [];
   for (; cursor.id !== 0 && ids.length < PREFETCH_ROWS; cursor.advance()) ids.push(cursor.id);
@@ -76,7 +76,7 @@ function nextEntries(image: MemtableImage, cursor: SpanCursor): Mutation[] {
 }
 
 /** Yields the deleted ranges, clipped to the key range `span`. */
-function* rangesWithin(hidden: HiddenRanges, span: KeySpan): IterableIterator<Mutation> {
+function* rangesWithin(hidden: DeletedRanges, span: RowKeyRange): IterableIterator<Mutation> {
   const ranges = new TreeCursor(hidden);
   ranges.seekBefore(span.start);
   if (ranges.key === undefined) ranges.seek(span.start);

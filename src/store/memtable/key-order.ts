@@ -14,7 +14,7 @@
 import { sortableKeyWord, packKey, sharedPrefixLength, unpackKey } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
-import { WordList } from "./word-list.ts";
+import { GrowableInt32Array } from "./word-list.ts";
 
 const COUNT = 0;
 const PREFIX = 1;
@@ -31,9 +31,9 @@ const LEAF_SLOT = 2;
 const BRANCH_SLOT = 3;
 const SLOTS_MAX = 32;
 
-export class KeyOrder {
-  readonly keys: WordList;
-  readonly nodes: WordList;
+export class SortedKeyIndex {
+  readonly keys: GrowableInt32Array;
+  readonly nodes: GrowableInt32Array;
   /**
    * The number of keys that went into a different leaf than the previous key. It is low for sorted
    * input.
@@ -47,9 +47,9 @@ export class KeyOrder {
   #height: number;
 
   /** Creates an empty tree, or a copy of `original`. */
-  constructor(keys: WordList, original?: KeyOrder) {
+  constructor(keys: GrowableInt32Array, original?: SortedKeyIndex) {
     this.keys = keys;
-    this.nodes = new WordList(original?.nodes);
+    this.nodes = new GrowableInt32Array(original?.nodes);
     this.jumps = original?.jumps ?? 0;
     this.#root = original === undefined ? this.#newNode(LEAF_SLOT) : original.#root;
     this.#height = original === undefined ? 0 : original.#height;
@@ -218,15 +218,15 @@ function prefetchNode(words: Int32Array, node: number): void {
 }
 
 /** Walks the keys in one direction. Keys may be added between its steps. */
-export class KeyOrderCursor {
+export class SortedKeyCursor {
   /** The id of the current key, or 0 at the end. */
   id = 0;
-  readonly #order: KeyOrder;
+  readonly #order: SortedKeyIndex;
   readonly #reverse: boolean;
   #leaf = 0;
   #slot = 0;
 
-  constructor(order: KeyOrder, reverse: boolean) {
+  constructor(order: SortedKeyIndex, reverse: boolean) {
     this.#order = order;
     this.#reverse = reverse;
   }

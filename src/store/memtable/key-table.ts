@@ -6,7 +6,7 @@
 import type { Key } from "../../base/key.ts";
 import { unpackKey } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
-import { WordList } from "./word-list.ts";
+import { GrowableInt32Array } from "./word-list.ts";
 
 /** A hash table slot has two words: a key's hash and its id. At most half of the slots are used. */
 const SLOT_WORDS = 2;
@@ -17,14 +17,14 @@ const SLOT_WORDS = 2;
 const PROBES_MAX = 64;
 
 export class KeyTable {
-  readonly list: WordList;
+  readonly list: GrowableInt32Array;
   count: number;
   #slots: Int32Array;
   readonly #overflow: Map<Key, number>;
 
   /** Creates an empty table, or a copy of `original`. */
   constructor(original?: KeyTable) {
-    this.list = new WordList(original?.list);
+    this.list = new GrowableInt32Array(original?.list);
     this.count = original?.count ?? 0;
     this.#slots = original === undefined ? new Int32Array(16) : original.#slots.slice();
     this.#overflow = new Map(original && original.#overflow);

@@ -1,10 +1,10 @@
 /** Cursors for scanning a memtable's rows. */
 import type { Key } from "../../base/key.ts";
-import type { Entry } from "../base-tree.ts";
+import type { ValueOrTombstone } from "../base-tree.ts";
 import type { EntrySource } from "../merged-rows.ts";
 import { packKey } from "../packed-key.ts";
-import type { KeySpan } from "../range-tombstones.ts";
-import { KeyOrderCursor } from "./key-order.ts";
+import type { RowKeyRange } from "../range-tombstones.ts";
+import { SortedKeyCursor } from "./key-order.ts";
 import { UNWRITTEN } from "./versioned-rows.ts";
 import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
 
@@ -12,20 +12,20 @@ import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
  * Iterates over the ids of the keys in a key range. It may also visit keys beyond the range that
  * were added after seek().
  */
-export class SpanCursor {
+export class KeyIdRangeCursor {
   /** The id of the current key, or 0 at the end. */
   id = 0;
-  readonly #cursor: KeyOrderCursor;
+  readonly #cursor: SortedKeyCursor;
   readonly #reverse: boolean;
   /** The id of the first key beyond the scanned range, in the direction of the scan. */
   #stop = 0;
 
   constructor(rows: VersionedRows, reverse = false) {
-    this.#cursor = new KeyOrderCursor(rows.order, reverse);
+    this.#cursor = new SortedKeyCursor(rows.order, reverse);
     this.#reverse = reverse;
   }
 
-  seek({ start, end }: KeySpan): void {
+  seek({ start, end }: RowKeyRange): void {
     this.id = 0;
     if (end !== undefined && end <= start) return;
     this.#stop = this.#seek(this.#reverse ? start : end);
@@ -48,18 +48,18 @@ export class SpanCursor {
 /** Iterates over a memtable's entries as of the reader's version. */
 export class RowsCursor implements EntrySource {
   key: Key | undefined = undefined;
-  value: Entry | undefined = undefined;
+  value: ValueOrTombstone | undefined = undefined;
   readonly #rows: VersionedRows;
   readonly #reader: RowsReader;
-  readonly #ids: SpanCursor;
+  readonly #ids: KeyIdRangeCursor;
 
   constructor(rows: VersionedRows, reader: RowsReader, reverse: boolean) {
     this.#rows = rows;
     this.#reader = reader;
-    this.#ids = new SpanCursor(rows, reverse);
+    this.#ids = new KeyIdRangeCursor(rows, reverse);
   }
 
-  seek(span: KeySpan): void {
+  seek(span: RowKeyRange): void {
     this.#ids.seek(span);
     this.#read();
   }

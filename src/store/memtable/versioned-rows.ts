@@ -10,10 +10,10 @@
  */
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
-import { KeyOrder } from "./key-order.ts";
+import { SortedKeyIndex } from "./key-order.ts";
 import { KeyTable } from "./key-table.ts";
 import { ValueArena } from "./value-arena.ts";
-import { WordList } from "./word-list.ts";
+import { GrowableInt32Array } from "./word-list.ts";
 
 /** The offsets of a state's words, relative to a key id or to a version. */
 const VERSION = -3;
@@ -49,10 +49,10 @@ export interface RowsReader {
 
 export class VersionedRows {
   readonly keys: KeyTable;
-  readonly order: KeyOrder;
+  readonly order: SortedKeyIndex;
   /** The estimated size of the rows that a flush would write. */
   rowBytes: number;
-  readonly #history: WordList;
+  readonly #history: GrowableInt32Array;
   readonly #values: ValueArena;
   /**
    * The newest version that a reader may hold. States written after it can be overwritten in place.
@@ -64,9 +64,9 @@ export class VersionedRows {
   /** Creates an empty set of rows, or a copy of `original`. */
   constructor(original?: VersionedRows) {
     this.keys = new KeyTable(original?.keys);
-    this.order = new KeyOrder(this.keys.list, original?.order);
+    this.order = new SortedKeyIndex(this.keys.list, original?.order);
     this.rowBytes = original?.rowBytes ?? 0;
-    this.#history = new WordList(original && original.#history);
+    this.#history = new GrowableInt32Array(original && original.#history);
     this.#values = new ValueArena(original && original.#values);
     this.#pinned = this.version;
   }

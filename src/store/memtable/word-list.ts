@@ -1,11 +1,11 @@
 /** A growing Int32Array whose parts are addressed by position. Position 0 means "none". */
-export class WordList {
+export class GrowableInt32Array {
   /** The backing array. append() may replace it, so read this field again afterwards. */
   words: Int32Array;
   length: number;
 
   /** Creates an empty list, or a copy of `original`. */
-  constructor(original?: WordList) {
+  constructor(original?: GrowableInt32Array) {
     this.words = original?.words.slice(0, original.length) ?? new Int32Array(16);
     this.length = original?.length ?? 1;
   }

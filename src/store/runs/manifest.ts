@@ -18,7 +18,7 @@ import type { Key } from "../../base/key.ts";
 import { varintSize, writeVarint } from "../../base/protobuf.ts";
 import { changeAndSync, readWholeFile } from "../../ports/whole-file.ts";
 import { Partitions } from "./partitions.ts";
-import type { Partition, RunEntry } from "./partitions.ts";
+import type { Partition, PartitionRun } from "./partitions.ts";
 import { Run } from "./run.ts";
 import type { RunFiles } from "./run.ts";
 
@@ -126,14 +126,14 @@ function decodeManifest(files: RunFiles, reader: Reader): Manifest {
   const partitions: Partition[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     const prefix = reader.text();
-    const entries: RunEntry[] = [];
+    const entries: PartitionRun[] = [];
     for (let runs = reader.varint(); runs > 0; runs--) entries.push(readEntry(files, reader));
     partitions.push({ prefix, entries });
   }
   return { appliedIndex, nextId, partitions: new Partitions(partitions) };
 }
 
-function readEntry(files: RunFiles, reader: Reader): RunEntry {
+function readEntry(files: RunFiles, reader: Reader): PartitionRun {
   const id = reader.varint();
   const fileBytes = reader.varint();
   const puts = reader.varint();

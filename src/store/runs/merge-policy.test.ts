@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { pickMerge } from "./merge-policy.ts";
-import type { RunEntry } from "./partitions.ts";
+import type { PartitionRun } from "./partitions.ts";
 import { Run, RunFiles } from "./run.ts";
 
 const files = new RunFiles(new SimulatedDisk(new SeededRandom(1)), "runs");
@@ -15,7 +15,7 @@ interface Sample {
   readonly hidden?: number;
 }
 
-function entry({ megabytes, puts = 1000, tombstones = 0, hidden = 0 }: Sample): RunEntry {
+function entry({ megabytes, puts = 1000, tombstones = 0, hidden = 0 }: Sample): PartitionRun {
   const fileBytes = megabytes * 2 ** 20;
   const counts = { puts, tombstones, rangeCount: 0 };
   const info = { id: 1, fileBytes, ...counts, firstKey: "a", lastKey: "z" };

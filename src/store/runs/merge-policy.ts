@@ -8,7 +8,7 @@
  * Otherwise four or more runs of similar size (a tier) are merged into one. A partition therefore
  * has a few runs for each factor of four in size, and a row is rewritten about once per tier.
  */
-import type { RunEntry } from "./partitions.ts";
+import type { PartitionRun } from "./partitions.ts";
 
 /** The percentage of deleted bytes at which a whole partition is merged. */
 const garbagePercentMax = 25;
@@ -28,12 +28,12 @@ export interface MergePlan {
   readonly to: number;
 }
 
-export function pickMerge(entries: readonly RunEntry[]): MergePlan | undefined {
+export function pickMerge(entries: readonly PartitionRun[]): MergePlan | undefined {
   if (hasGarbage(entries)) return { from: 0, to: entries.length };
   return pickTier(entries.map(({ run }) => Math.max(tierBytesMin, run.info.fileBytes)));
 }
 
-function hasGarbage(entries: readonly RunEntry[]): boolean {
+function hasGarbage(entries: readonly PartitionRun[]): boolean {
   let bytes = 0;
   let garbageBytes = 0;
   let puts = 0;

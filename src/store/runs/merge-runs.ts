@@ -8,26 +8,26 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { OrderedTree, TreeCursor, treeFloor } from "../ordered-tree.ts";
-import { hideRange, isKeyHidden } from "../range-tombstones.ts";
-import type { HiddenRanges } from "../range-tombstones.ts";
+import { addDeletedRange, isKeyInDeletedRange } from "../range-tombstones.ts";
+import type { DeletedRanges } from "../range-tombstones.ts";
 import { MergeSource } from "./merge-source.ts";
 import { deletedRangesOf } from "./partitions.ts";
-import type { RunEntry } from "./partitions.ts";
+import type { PartitionRun } from "./partitions.ts";
 import type { RunFiles } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
-import { SliceCounter, yieldToEventLoop } from "./slices.ts";
+import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
 
 export interface MergeInput {
   /** The runs to merge, newest first. */
-  readonly entries: readonly RunEntry[];
+  readonly entries: readonly PartitionRun[];
   /** Whether the partition has older runs than these. */
   readonly hasOlder: boolean;
   /** Deleted ranges of newer runs, which hide rows as well. */
-  readonly newerHidden: readonly HiddenRanges[];
+  readonly newerHidden: readonly DeletedRanges[];
 }
 
-export interface MergeOutput {
+export interface MergeOutputOptions {
   readonly id: number;
   /** Polled between time slices. If it returns true, the merge stops without a result. */
   readonly isCancelled: () => boolean;
@@ -35,14 +35,14 @@ export interface MergeOutput {
 
 interface Source {
   readonly source: MergeSource;
-  readonly hidden: readonly HiddenRanges[];
+  readonly hidden: readonly DeletedRanges[];
 }
 
 /** Writes the merged run; undefined if it was cancelled. */
 export async function mergeRuns(
   files: RunFiles,
   input: MergeInput,
-  { id, isCancelled }: MergeOutput,
+  { id, isCancelled }: MergeOutputOptions,
 ): Promise<RunInfo | undefined> {
   const sources: Source[] = [];
   const writer = await RunWriter.open(files.disk, files.path(id), id);
@@ -74,7 +74,7 @@ interface MergeWork {
 /** Writes the merged rows. Returns false if the merge was cancelled. */
 async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<boolean> {
   const { writer, input, isCancelled } = work;
-  const slices = new SliceCounter();
+  const slices = new TimeSliceCounter();
   for (;;) {
     const nearest = nearestOf(sources);
     if (nearest === undefined) return true;
@@ -107,16 +107,16 @@ function nearestOf(sources: readonly Source[]): Source | undefined {
   return nearest;
 }
 
-function isHidden(sets: readonly HiddenRanges[], key: Key): boolean {
-  return sets.some((ranges) => isKeyHidden(treeFloor(ranges, key), key));
+function isHidden(sets: readonly DeletedRanges[], key: Key): boolean {
+  return sets.some((ranges) => isKeyInDeletedRange(treeFloor(ranges, key), key));
 }
 
-function mergedRanges(entries: readonly RunEntry[]): DeletedRange[] {
+function mergedRanges(entries: readonly PartitionRun[]): DeletedRange[] {
   const merged = new OrderedTree<Key | null>();
   for (const ranges of deletedRangesOf(entries)) {
     const cursor = new TreeCursor(ranges);
     for (cursor.seek(""); cursor.key !== undefined; cursor.next()) {
-      hideRange(merged, cursor.key, cursor.value ?? undefined);
+      addDeletedRange(merged, cursor.key, cursor.value ?? undefined);
     }
   }
   const ranges: DeletedRange[] = [];

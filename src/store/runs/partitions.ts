@@ -9,12 +9,12 @@
 import { assert } from "../../base/assert.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { MergedRows, VisibleSource } from "../merged-rows.ts";
+import { MergedRows, RangeDeletionFilter } from "../merged-rows.ts";
 import type { EntrySource } from "../merged-rows.ts";
 import type { RangeOptions, Row } from "../base-tree.ts";
 import { lowerBound, treeFloor } from "../ordered-tree.ts";
-import { firstVisibleSpan, isKeyHidden } from "../range-tombstones.ts";
-import type { HiddenRanges, KeySpan } from "../range-tombstones.ts";
+import { firstUndeletedRange, isKeyInDeletedRange } from "../range-tombstones.ts";
+import type { DeletedRanges, RowKeyRange } from "../range-tombstones.ts";
 import type { Run } from "./run.ts";
 import { RunCursor } from "./run-cursor.ts";
 import { hashKey } from "./run-filter.ts";
@@ -26,7 +26,7 @@ export interface PartitionRule {
 }
 
 /** A run of a partition, with the amount of its data that deleted ranges of newer runs hide. */
-export interface RunEntry {
+export interface PartitionRun {
   readonly run: Run;
   /**
    * The number of rows with a value that newer range deletions cover, minus the tombstones that
@@ -39,7 +39,7 @@ export interface RunEntry {
 export interface Partition {
   readonly prefix: Key;
   /** The runs, newest first. A stored partition has at least one. */
-  readonly entries: readonly RunEntry[];
+  readonly entries: readonly PartitionRun[];
 }
 
 /** Returns the prefix of the key's partition. Asserts that a rule matches the key. */
@@ -53,29 +53,29 @@ export function partitionOf(rules: readonly PartitionRule[], key: Key): Key {
 export function partitionGet({ entries }: Partition, key: Key): Uint8Array | undefined {
   const hash = hashKey(key);
   for (let i = 0; i < entries.length; i++) {
-    const { run } = entries[i] as RunEntry;
+    const { run } = entries[i] as PartitionRun;
     const value = run.get(key, hash);
     if (value !== undefined) return value ?? undefined;
     const hidden = run.deletedRanges();
-    if (hidden !== undefined && isKeyHidden(treeFloor(hidden, key), key)) return undefined;
+    if (hidden !== undefined && isKeyInDeletedRange(treeFloor(hidden, key), key)) return undefined;
   }
   return undefined;
 }
 
 export function partitionRows(
   partition: Partition,
-  span: KeySpan,
+  span: RowKeyRange,
   options: RangeOptions,
 ): IterableIterator<Row> {
   return new MergedRows(() => openSources(partition, span, options.reverse ?? false), options);
 }
 
-function openSources({ entries }: Partition, span: KeySpan, reverse: boolean): EntrySource[] {
+function openSources({ entries }: Partition, span: RowKeyRange, reverse: boolean): EntrySource[] {
   const sources: EntrySource[] = [];
-  let hidden: HiddenRanges[] = [];
+  let hidden: DeletedRanges[] = [];
   for (const { run } of entries) {
     const cursor = new RunCursor(run, reverse);
-    const source = hidden.length === 0 ? cursor : new VisibleSource(cursor, hidden, reverse);
+    const source = hidden.length === 0 ? cursor : new RangeDeletionFilter(cursor, hidden, reverse);
     source.seek(span);
     if (source.key !== undefined) sources.push(source);
     const ranges = run.deletedRanges();
@@ -85,27 +85,27 @@ function openSources({ entries }: Partition, span: KeySpan, reverse: boolean): E
 }
 
 /** The deleted ranges of the runs. */
-export function deletedRangesOf(entries: readonly RunEntry[]): HiddenRanges[] {
+export function deletedRangesOf(entries: readonly PartitionRun[]): DeletedRanges[] {
   return entries.flatMap(({ run }) => run.deletedRanges() ?? []);
 }
 
 /**
  * Returns the entry for a run, with the counts of its data that the deleted ranges in `sets` hide.
  */
-export function makeRunEntry(run: Run, sets: readonly HiddenRanges[]): RunEntry {
+export function makePartitionRun(run: Run, sets: readonly DeletedRanges[]): PartitionRun {
   if (sets.length === 0 || run.entryCount === 0) return { run, hiddenRows: 0, hiddenBytes: 0 };
   const { puts, tombstones, firstKey, lastKey } = run.info;
   const total = run.rank(undefined);
   let rows = puts - tombstones;
   let bytes = total.fileOffset;
   const end = `${lastKey}\0`;
-  let gap = firstVisibleSpan(sets, { start: firstKey, end });
+  let gap = firstUndeletedRange(sets, { start: firstKey, end });
   while (gap !== undefined) {
     const from = run.rank(gap.start);
     const to = run.rank(gap.end);
     rows -= to.puts - to.tombstones - (from.puts - from.tombstones);
     bytes -= to.fileOffset - from.fileOffset;
-    gap = gap.end === undefined ? undefined : firstVisibleSpan(sets, { start: gap.end, end });
+    gap = gap.end === undefined ? undefined : firstUndeletedRange(sets, { start: gap.end, end });
   }
   return { run, hiddenRows: Math.max(0, rows), hiddenBytes: Math.max(0, bytes) };
 }
@@ -140,7 +140,7 @@ export class Partitions {
   }
 
   /** Yields the partitions that overlap a key range, in key order or in reverse. */
-  *within({ start, end }: KeySpan, reverse = false): IterableIterator<Partition> {
+  *within({ start, end }: RowKeyRange, reverse = false): IterableIterator<Partition> {
     const prefixes = this.#prefixes;
     let first = lowerBound(prefixes, start);
     const before = prefixes[first - 1];
@@ -154,12 +154,12 @@ export class Partitions {
 }
 
 /** Returns the key range of a partition. */
-export function partitionSpan(prefix: Key): KeySpan {
+export function partitionKeyRange(prefix: Key): RowKeyRange {
   return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
 /** Returns the intersection of two key ranges, or undefined if it is empty. */
-export function intersectSpans(a: KeySpan, b: KeySpan): KeySpan | undefined {
+export function intersectRowKeyRanges(a: RowKeyRange, b: RowKeyRange): RowKeyRange | undefined {
   const start = a.start > b.start ? a.start : b.start;
   let end = a.end ?? b.end;
   if (a.end !== undefined && b.end !== undefined) end = a.end < b.end ? a.end : b.end;

@@ -18,7 +18,7 @@ import { changeAndSync } from "../../ports/whole-file.ts";
 import { loadManifest, temporaryManifestPath, saveManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { decodePointer } from "./page-pointer.ts";
-import type { Partition, RunEntry } from "./partitions.ts";
+import type { Partition, PartitionRun } from "./partitions.ts";
 import { locateFilterPage, filterPageStarts } from "./run-filter.ts";
 import { RunFiles } from "./run.ts";
 import type { Run } from "./run.ts";
@@ -46,7 +46,7 @@ export async function repairRuns(
     const manifest = await loadManifest(files);
     const changed: Partition[] = [];
     for (const { prefix, entries } of manifest?.partitions.all() ?? []) {
-      const left: RunEntry[] = [];
+      const left: PartitionRun[] = [];
       for (const entry of entries) if (await mender.repair(entry.run)) left.push(entry);
       if (left.length < entries.length) changed.push({ prefix, entries: left });
     }

@@ -10,21 +10,21 @@ import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import type { Mutation } from "../base-tree.ts";
 import { OrderedTree, TreeCursor } from "../ordered-tree.ts";
-import { hideRange } from "../range-tombstones.ts";
-import type { HiddenRanges, KeySpan } from "../range-tombstones.ts";
+import { addDeletedRange } from "../range-tombstones.ts";
+import type { DeletedRanges, RowKeyRange } from "../range-tombstones.ts";
 import {
-  makeRunEntry,
+  makePartitionRun,
   deletedRangesOf,
-  intersectSpans,
+  intersectRowKeyRanges,
   partitionOf,
-  partitionSpan,
+  partitionKeyRange,
 } from "./partitions.ts";
-import type { Partition, PartitionRule, Partitions, RunEntry } from "./partitions.ts";
+import type { Partition, PartitionRule, Partitions, PartitionRun } from "./partitions.ts";
 import { Run } from "./run.ts";
 import type { RunFiles } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
-import { SliceCounter, yieldToEventLoop } from "./slices.ts";
+import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
 
 /** The maximum number of run files that are synced concurrently. */
 const syncsMax = 4;
@@ -48,7 +48,7 @@ export interface BatchOptions {
 interface PartitionPlan {
   readonly prefix: Key;
   /** The existing runs that are kept. */
-  readonly entries: readonly RunEntry[];
+  readonly entries: readonly PartitionRun[];
   /** The deleted ranges that the new run must store because they hide rows of the kept runs. */
   readonly ranges: readonly DeletedRange[];
   hasNewRun: boolean;
@@ -56,12 +56,12 @@ interface PartitionPlan {
   run: RunInfo | undefined;
 }
 
-export class RunBatch {
+export class RunBatchWriter {
   readonly #options: BatchOptions;
   readonly #plans = new Map<Key, PartitionPlan>();
   readonly #syncs: Promise<void>[] = [];
   readonly #paths: string[] = [];
-  readonly #slices = new SliceCounter();
+  readonly #slices = new TimeSliceCounter();
   #open: { readonly plan: PartitionPlan; readonly writer: RunWriter } | undefined = undefined;
 
   constructor(options: BatchOptions) {
@@ -111,7 +111,7 @@ export class RunBatch {
     for (const mutation of mutations) {
       if (mutation.kind === "deleteRange") {
         const { start, end } = mutation;
-        if (end === undefined || start < end) hideRange(ranges, start, end);
+        if (end === undefined || start < end) addDeletedRange(ranges, start, end);
         continue;
       }
       if (!isPlanned) await this.#planRanges(ranges.capture());
@@ -181,14 +181,14 @@ export class RunBatch {
     if (this.#syncs.length >= syncsMax) await must(this.#syncs.shift());
   }
 
-  async #planRanges(ranges: HiddenRanges): Promise<void> {
+  async #planRanges(ranges: DeletedRanges): Promise<void> {
     const { partitions } = this.#options;
-    const spans = new Map<Partition, KeySpan[]>();
+    const spans = new Map<Partition, RowKeyRange[]>();
     const cursor = new TreeCursor(ranges);
     for (cursor.seek(""); cursor.key !== undefined; cursor.next()) {
       const range = { start: cursor.key, end: cursor.value ?? undefined };
       for (const partition of partitions.within(range)) {
-        const span = intersectSpans(range, partitionSpan(partition.prefix));
+        const span = intersectRowKeyRanges(range, partitionKeyRange(partition.prefix));
         if (span === undefined) continue;
         pushToMapList(spans, partition, span);
       }
@@ -204,13 +204,13 @@ export class RunBatch {
 /** Plans which runs of a partition survive the range deletions, and which ranges must be stored. */
 function planRanges(
   { prefix, entries }: Partition,
-  deleted: readonly KeySpan[],
-  ranges: HiddenRanges,
+  deleted: readonly RowKeyRange[],
+  ranges: DeletedRanges,
 ): PartitionPlan {
   const left = withoutCovered(entries, deleted);
   const needed = deleted.filter((span) => left.some(({ run }) => touches(run, span)));
   const hidden = left.map(({ run }, at) => {
-    return makeRunEntry(run, [ranges, ...deletedRangesOf(left.slice(0, at))]);
+    return makePartitionRun(run, [ranges, ...deletedRangesOf(left.slice(0, at))]);
   });
   return {
     prefix,
@@ -225,8 +225,11 @@ function planRanges(
  * Drops the runs whose rows are all deleted. A run with deleted ranges is kept while older runs
  * remain.
  */
-function withoutCovered(entries: readonly RunEntry[], deleted: readonly KeySpan[]): RunEntry[] {
-  const left: RunEntry[] = [];
+function withoutCovered(
+  entries: readonly PartitionRun[],
+  deleted: readonly RowKeyRange[],
+): PartitionRun[] {
+  const left: PartitionRun[] = [];
   for (const entry of entries.toReversed()) {
     const { run } = entry;
     const isNeeded = left.length > 0 && run.info.rangeCount > 0;
@@ -238,10 +241,10 @@ function withoutCovered(entries: readonly RunEntry[], deleted: readonly KeySpan[
   return left.toReversed();
 }
 
-function covers({ start, end }: KeySpan, { info }: Run): boolean {
+function covers({ start, end }: RowKeyRange, { info }: Run): boolean {
   return start <= info.firstKey && (end === undefined || info.lastKey < end);
 }
 
-function touches({ info, entryCount }: Run, { start, end }: KeySpan): boolean {
+function touches({ info, entryCount }: Run, { start, end }: RowKeyRange): boolean {
   return entryCount > 0 && info.lastKey >= start && (end === undefined || info.firstKey < end);
 }

@@ -6,7 +6,7 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { EntrySource } from "../merged-rows.ts";
-import type { KeySpan } from "../range-tombstones.ts";
+import type { RowKeyRange } from "../range-tombstones.ts";
 import { decodePointer } from "./page-pointer.ts";
 import type { Run } from "./run.ts";
 import type { RunPage } from "./run-page.ts";
@@ -23,7 +23,7 @@ export class RunCursor implements EntrySource {
   readonly #entries: number[] = [];
   #leaf: RunPage | undefined = undefined;
   #entry = 0;
-  #span: KeySpan = { start: "", end: "" };
+  #span: RowKeyRange = { start: "", end: "" };
   #leavesRead = 0;
 
   constructor(run: Run, reverse: boolean) {
@@ -35,7 +35,7 @@ export class RunCursor implements EntrySource {
     return this.#leaf === undefined ? undefined : this.#leaf.value(this.#entry);
   }
 
-  seek(span: KeySpan): void {
+  seek(span: RowKeyRange): void {
     this.#span = span;
     const { start, end } = span;
     const { firstKey, lastKey } = this.#run.info;

@@ -12,8 +12,8 @@ import { mergeRuns } from "./merge-runs.ts";
 import type { MergeInput } from "./merge-runs.ts";
 import { pickMerge } from "./merge-policy.ts";
 import type { MergePlan } from "./merge-policy.ts";
-import { makeRunEntry, deletedRangesOf } from "./partitions.ts";
-import type { Partition, RunEntry } from "./partitions.ts";
+import { makePartitionRun, deletedRangesOf } from "./partitions.ts";
+import type { Partition, PartitionRun } from "./partitions.ts";
 import type { TreeChange } from "./run-batch.ts";
 import { Run } from "./run.ts";
 import type { RunFiles } from "./run.ts";
@@ -133,7 +133,7 @@ export class RunMerger {
       const at = indexOfRuns(merged, current);
       if (at < 0) return undefined;
       const newer = current.slice(0, at);
-      const output = isEmpty ? [] : [makeRunEntry(run, deletedRangesOf(newer))];
+      const output = isEmpty ? [] : [makePartitionRun(run, deletedRangesOf(newer))];
       const entries = [...newer, ...output, ...current.slice(at + merged.length)];
       return {
         partitions: [{ prefix, entries }],
@@ -157,7 +157,7 @@ async function removeFile(files: RunFiles, id: number): Promise<void> {
  * Returns the index at which the merged runs appear consecutively in `current`, or -1 if they no
  * longer do.
  */
-function indexOfRuns(merged: readonly RunEntry[], current: readonly RunEntry[]): number {
+function indexOfRuns(merged: readonly PartitionRun[], current: readonly PartitionRun[]): number {
   const at = current.findIndex(({ run }) => run === merged[0]?.run);
   return merged.every(({ run }, n) => current[at + n]?.run === run) ? at : -1;
 }

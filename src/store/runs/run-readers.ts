@@ -6,7 +6,7 @@ import type { Disk, FileReader } from "../../ports/disk.ts";
 
 export const openFilesMax = 128;
 
-export class RunReaders {
+export class RunFileReaderCache {
   readonly #disk: Disk;
   readonly #filesMax: number;
   /** The open files by path, least recently used first. */

@@ -29,8 +29,8 @@ import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { ChainedRows } from "../chained-rows.ts";
 import type { ScanOpener } from "../chained-rows.ts";
-import type { DamageNamer } from "../name-damage.ts";
-import type { KeySpan } from "../range-tombstones.ts";
+import type { DamagedRowDescriber } from "../name-damage.ts";
+import type { RowKeyRange } from "../range-tombstones.ts";
 import {
   isManifestName,
   loadManifest,
@@ -42,7 +42,7 @@ import type { Manifest } from "./manifest.ts";
 import { missingRunError, rejectRunsWithoutManifest } from "./missing-files.ts";
 import { partitionGet, partitionOf, partitionRows, Partitions } from "./partitions.ts";
 import type { PartitionRule } from "./partitions.ts";
-import { RunBatch } from "./run-batch.ts";
+import { RunBatchWriter } from "./run-batch.ts";
 import type { TreeChange } from "./run-batch.ts";
 import { RunFiles } from "./run.ts";
 import { RunMerger } from "./run-merger.ts";
@@ -59,7 +59,7 @@ export interface RunTreeOptions {
   readonly cacheBytes?: number;
   /** Called when a merge fails. No data is lost, and the merge is retried later. */
   readonly onMergeError?: (error: unknown) => void;
-  readonly nameDamage?: DamageNamer | undefined;
+  readonly nameDamage?: DamagedRowDescriber | undefined;
 }
 
 /**
@@ -196,7 +196,7 @@ export class RunTree implements BaseTree {
     return partition === undefined ? undefined : partitionGet(partition, key);
   }
 
-  *#heldParts(span: KeySpan, options: RangeOptions): IterableIterator<ScanOpener> {
+  *#heldParts(span: RowKeyRange, options: RangeOptions): IterableIterator<ScanOpener> {
     const version = this.#versions.hold();
     try {
       yield* partsOf(version, span, options);
@@ -206,7 +206,7 @@ export class RunTree implements BaseTree {
   }
 
   async #write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<TreeChange> {
-    const batch = new RunBatch({
+    const batch = new RunBatchWriter({
       files: this.#files,
       rules: this.#rules,
       partitions: this.#versions.newest.partitions,
@@ -263,7 +263,7 @@ export class RunTree implements BaseTree {
 
 interface SnapshotReader {
   get(version: RunTreeVersion, key: Key): Uint8Array | undefined;
-  range(version: RunTreeVersion, span: KeySpan, options: RangeOptions): Iterable<Row>;
+  range(version: RunTreeVersion, span: RowKeyRange, options: RangeOptions): Iterable<Row>;
   release(version: RunTreeVersion): void;
   pinnedBytes(version: RunTreeVersion): number;
 }
@@ -303,7 +303,7 @@ class RunTreeSnapshot implements TreeSnapshot {
 
 function* partsOf(
   version: RunTreeVersion,
-  span: KeySpan,
+  span: RowKeyRange,
   options: RangeOptions,
 ): IterableIterator<ScanOpener> {
   const { reverse = false } = options;

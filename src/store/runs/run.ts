@@ -8,9 +8,9 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
-import type { DamageNamer } from "../name-damage.ts";
+import type { DamagedRowDescriber } from "../name-damage.ts";
 import { OrderedTree } from "../ordered-tree.ts";
-import type { HiddenRanges } from "../range-tombstones.ts";
+import type { DeletedRanges } from "../range-tombstones.ts";
 import { PageCache } from "./page-cache.ts";
 import type { CachedPage, PageMap } from "./page-cache.ts";
 import { decodePointer } from "./page-pointer.ts";
@@ -24,7 +24,7 @@ import {
 import { decodeFooter, footerBytes } from "./run-footer.ts";
 import type { RunFooter, TreeRoot } from "./run-footer.ts";
 import { RunPage } from "./run-page.ts";
-import { RunReaders } from "./run-readers.ts";
+import { RunFileReaderCache } from "./run-readers.ts";
 import type { RunInfo } from "./run-writer.ts";
 
 /** The default size of the page cache that all runs of a tree share. */
@@ -34,14 +34,14 @@ const cacheBytesDefault = 32 * 1024 * 1024;
 export class RunFiles {
   readonly directory: string;
   readonly disk: Disk;
-  readonly readers: RunReaders;
+  readonly readers: RunFileReaderCache;
   readonly cache: PageCache;
-  nameDamage: DamageNamer | undefined;
+  nameDamage: DamagedRowDescriber | undefined;
 
   constructor(disk: Disk, directory: string, cacheBytes = cacheBytesDefault) {
     this.disk = disk;
     this.directory = directory;
-    this.readers = new RunReaders(disk);
+    this.readers = new RunFileReaderCache(disk);
     this.cache = new PageCache(cacheBytes);
   }
 
@@ -64,7 +64,7 @@ export class Run {
   readonly #pages: PageMap<RunPage> = new Map();
   readonly #filterPages: PageMap<{ readonly bytes: Buffer }> = new Map();
   #footer: RunFooter | undefined = undefined;
-  #hidden: HiddenRanges | undefined = undefined;
+  #hidden: DeletedRanges | undefined = undefined;
 
   constructor(files: RunFiles, info: RunInfo) {
     this.#files = files;
@@ -137,7 +137,7 @@ export class Run {
   }
 
   /** The deleted ranges; undefined if there are none. */
-  deletedRanges(): HiddenRanges | undefined {
+  deletedRanges(): DeletedRanges | undefined {
     if (this.info.rangeCount === 0) return undefined;
     return (this.#hidden ??= this.#readHidden());
   }
@@ -208,7 +208,7 @@ export class Run {
     return footer;
   }
 
-  #readHidden(): HiddenRanges {
+  #readHidden(): DeletedRanges {
     const ranges = new OrderedTree<Key | null>();
     const visit = (root: TreeRoot): void => {
       const page = this.readPage(root.offset, root.pageBytes);

@@ -5,7 +5,7 @@ const sliceRows = 500;
 const sliceBytes = 256 * 1024;
 
 /** Counts rows and bytes to decide when to yield to the event loop. */
-export class SliceCounter {
+export class TimeSliceCounter {
   #rows = 0;
   #bytes = 0;
 

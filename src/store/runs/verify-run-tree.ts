@@ -7,14 +7,14 @@ import { logIndex } from "../../base/ids.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { loadManifest } from "./manifest.ts";
 import { missingRunError, rejectRunsWithoutManifest, requireManifest } from "./missing-files.ts";
-import { partitionRows, partitionSpan } from "./partitions.ts";
+import { partitionRows, partitionKeyRange } from "./partitions.ts";
 import type { Partition } from "./partitions.ts";
 import { decodePointer } from "./page-pointer.ts";
 import { filterPageStarts } from "./run-filter.ts";
 import { RunFiles } from "./run.ts";
 import type { Run } from "./run.ts";
 import type { TreeRoot } from "./run-footer.ts";
-import { SliceCounter, yieldToEventLoop } from "./slices.ts";
+import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
 
 export interface RunTreeReport {
   readonly rows: number;
@@ -56,7 +56,7 @@ class RunTreeCheck implements RunTreeReport {
   bytes = 0;
   readonly byFirstByte = new Map<number, { rows: number; bytes: number }>();
   readonly faults: string[] = [];
-  readonly #slices = new SliceCounter();
+  readonly #slices = new TimeSliceCounter();
   readonly #directory: string;
   readonly #names: ReadonlySet<string>;
 
@@ -107,7 +107,7 @@ class RunTreeCheck implements RunTreeReport {
   }
 
   async #count(partition: Partition): Promise<void> {
-    const span = partitionSpan(partition.prefix);
+    const span = partitionKeyRange(partition.prefix);
     for (const [key, value] of partitionRows(partition, span, {})) {
       const first = key.charCodeAt(0);
       const count = this.byFirstByte.get(first) ?? { rows: 0, bytes: 0 };

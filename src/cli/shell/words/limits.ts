@@ -2,8 +2,8 @@
  * Implements the `limits` command, which lists limits with their usage, sets them, or removes all
  * limits of a subject.
  */
-import { limitNames, subjectKinds } from "../../../engine/limits/limit-names.ts";
-import type { LimitName, SubjectKind } from "../../../engine/limits/limit-names.ts";
+import { limitNames, limitSubjectKinds } from "../../../engine/limits/limit-names.ts";
+import type { LimitName, LimitSubjectKind } from "../../../engine/limits/limit-names.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, printOutcome, textColumn } from "../columns.ts";
@@ -65,7 +65,7 @@ export async function limits(run: CommandContext, given: ParsedArguments): Promi
 export function limitRejectionText({ kind, name, limit, max, refused }: LimitReport): string {
   const times = refused === 1 ? "once" : `${countText(refused)} times`;
   const why = `${limit} is ${amountText(limit, max)}`;
-  return `The ${subjectKinds[kind]} ${name} was refused ${times}: ${why}`;
+  return `The ${limitSubjectKinds[kind]} ${name} was refused ${times}: ${why}`;
 }
 
 /** Sends a request without the session's namespace, because limits are server-wide. */
@@ -80,7 +80,7 @@ function printLimits(run: CommandContext, rows: readonly LimitReport[]): Promise
   return printList(run, { pages: [rows], columns: limitColumns, empty: "No limits" });
 }
 
-function wordOf(kind: SubjectKind): string {
+function wordOf(kind: LimitSubjectKind): string {
   return limitSubjectKeywords[kind];
 }
 

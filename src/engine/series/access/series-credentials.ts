@@ -7,7 +7,7 @@
  *   Authorization: Token key, Bearer key       an API key (series-keys.ts)
  */
 import { toBinaryString } from "../../auth/binary.ts";
-import { loginTokenIn, userOfToken } from "../../auth/login-header.ts";
+import { loginTokenFromHeader, userOfToken } from "../../auth/login-header.ts";
 
 /**
  * Parsed credentials. Names and passwords are binary strings. "none" means that the credentials are
@@ -30,7 +30,7 @@ export function parseSeriesCredentials(
     return { kind: "password", name: toBinaryString(name), password: toBinaryString(password) };
   }
   if (header === undefined) return { kind: "none" };
-  const token = loginTokenIn(header);
+  const token = loginTokenFromHeader(header);
   if (token !== undefined) return { kind: "login", name: userOfToken(token), token };
   const [, scheme = "", rest = ""] = /^(Basic|Token|Bearer) +(\S.*?) *$/i.exec(header) ?? [];
   switch (scheme.toLowerCase()) {

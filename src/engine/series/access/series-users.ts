@@ -14,10 +14,10 @@
  */
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import type { AccessState, SeriesPrivilege, SeriesPermissions } from "../../auth/access.ts";
+import type { StoredUserState, SeriesPrivilege, SeriesPermissions } from "../../auth/access.ts";
 import { newUserState, ruleSetsOf } from "../../auth/access.ts";
 import { toBinaryString, fromBinaryString } from "../../auth/binary.ts";
-import { suppliedPassword } from "../../auth/rules.ts";
+import { toSuppliedPassword } from "../../auth/rules.ts";
 import type { SuppliedPassword } from "../../auth/rules.ts";
 import { defaultUser } from "../../auth/users.ts";
 import type { Users } from "../../auth/users.ts";
@@ -72,9 +72,9 @@ export class SeriesUsers {
     readonly isAdmin: boolean;
   }): Promise<void> {
     const { name, password, isAdmin } = user;
-    const given = suppliedPassword(toBinaryString(password));
+    const given = toSuppliedPassword(toBinaryString(password));
     const hash = given.sha256;
-    const change = (before: AccessState | undefined): AccessState => {
+    const change = (before: StoredUserState | undefined): StoredUserState => {
       if (name === "") throw seriesError("INVALID_ARGUMENT", "username required");
       if (before === undefined) {
         return {
@@ -103,8 +103,8 @@ export class SeriesUsers {
 
   /** Refuses users with ACL rules, because their password gives access to more than time series. */
   setPassword(name: string, password: string): Promise<void> {
-    const given = suppliedPassword(toBinaryString(password));
-    const change = (before: AccessState): AccessState => {
+    const given = toSuppliedPassword(toBinaryString(password));
+    const change = (before: StoredUserState): StoredUserState => {
       if (hasOtherRules(before)) {
         throw otherRules(`set its password with ACL SETUSER ${name}`);
       }
@@ -142,10 +142,10 @@ export class SeriesUsers {
 
   #change(
     name: string,
-    change: (before: AccessState) => AccessState,
+    change: (before: StoredUserState) => StoredUserState,
     passwords?: readonly SuppliedPassword[],
   ): Promise<void> {
-    const changeKnown = (before: AccessState | undefined): AccessState => {
+    const changeKnown = (before: StoredUserState | undefined): StoredUserState => {
       if (before === undefined) throw userNotFound();
       return change(before);
     };
@@ -154,9 +154,9 @@ export class SeriesUsers {
 }
 
 function withPermissions(
-  state: AccessState,
+  state: StoredUserState,
   change: (before: SeriesPermissions) => SeriesPermissions,
-): AccessState {
+): StoredUserState {
   return { ...state, series: change(state.series ?? noPermissions) };
 }
 
@@ -170,13 +170,13 @@ function remaining(
 }
 
 /** Returns true if the user has no permissions outside of time series. */
-export function isSeriesOnlyUser(state: AccessState): boolean {
+export function isSeriesOnlyUser(state: StoredUserState): boolean {
   if (state.roles !== undefined) return false;
   return ruleSetsOf(state).every(({ commands }) => commands.every((rule) => rule.startsWith("-")));
 }
 
 /** Returns true if ACL SETUSER created the user or granted it commands. */
-function hasOtherRules(state: AccessState): boolean {
+function hasOtherRules(state: StoredUserState): boolean {
   return state.series === undefined || !isSeriesOnlyUser(state);
 }
 

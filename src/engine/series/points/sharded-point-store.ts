@@ -24,7 +24,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../common/all-settled-or-throw.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
-import { decodeSlotMap, pointsMapKey } from "../../layout/rows.ts";
+import { decodeSlotMap, pointsSlotMapKey } from "../../layout/rows.ts";
 import type { EmptySeriesRequest, PointDeleteRequest, PointStore } from "./point-store.ts";
 import { callOwningShards, findStoredPoints } from "./point-views.ts";
 import type { ShardPointViews, PointsBySeriesAndTime } from "./point-views.ts";
@@ -75,11 +75,11 @@ export class ShardedPointStore implements PointStore {
     this.#shard = shard;
     this.#local = own;
     this.#clock = clock;
-    this.#map = decodeSlotMap(shard.tip.get(pointsMapKey));
+    this.#map = decodeSlotMap(shard.tip.get(pointsSlotMapKey));
     this.outbox = new PointOutbox(shard, clock);
     this.#linked = new Promise((resolve) => (this.#link = resolve));
     shard.attach({
-      rebuild: (view: ReadView) => (this.#map = decodeSlotMap(view.get(pointsMapKey))),
+      rebuild: (view: ReadView) => (this.#map = decodeSlotMap(view.get(pointsSlotMapKey))),
     });
   }
 
@@ -114,7 +114,7 @@ export class ShardedPointStore implements PointStore {
 
   setMap(tx: Transaction, map: SlotMap): void {
     tx.useReserve();
-    tx.put(pointsMapKey, jsonBytes(map));
+    tx.put(pointsSlotMapKey, jsonBytes(map));
     tx.onApplied(() => (this.#map = map));
   }
 

@@ -11,7 +11,7 @@ import { jsonBytes, readJson } from "../../../models/series/catalog/catalog-rows
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { bypassKey } from "../../layout/rows.ts";
+import { seriesFeedBypassKey } from "../../layout/rows.ts";
 import { STREAM_RESUME_PERIOD_MS } from "./stream-log-retention.ts";
 
 /**
@@ -68,7 +68,7 @@ export class FeedBypass {
 
   #store(row: BypassRow): void {
     try {
-      this.#parts.shard.run((tx) => tx.put(bypassKey, jsonBytes(row)));
+      this.#parts.shard.run((tx) => tx.put(seriesFeedBypassKey, jsonBytes(row)));
     } catch {
       // Ignore the failure, which is safe: either points keep going through the feed, or streams
       // report a gap.
@@ -77,7 +77,7 @@ export class FeedBypass {
 }
 
 function rowIn(view: ReadView): BypassRow | undefined {
-  const value = view.get(bypassKey);
+  const value = view.get(seriesFeedBypassKey);
   return value && readJson<BypassRow>(value);
 }
 

@@ -1,7 +1,7 @@
 /** Otmar Ertl's improved estimator for HyperLogLog, which Redis uses since version 5. */
 
 export const INDEX_BITS = 14;
-export const REGISTERS = 2 ** INDEX_BITS;
+export const REGISTER_COUNT = 2 ** INDEX_BITS;
 /** The bits of a hash in which zeros are counted. */
 export const RANK_BITS = 64 - INDEX_BITS;
 
@@ -10,11 +10,11 @@ export const RANK_BITS = 64 - INDEX_BITS;
  * v.
  */
 export function estimateCardinality(histogram: Uint32Array): number {
-  const share = (rank: number): number => (histogram[rank] as number) / REGISTERS;
-  let sum = REGISTERS * tau(1 - share(RANK_BITS + 1));
+  const share = (rank: number): number => (histogram[rank] as number) / REGISTER_COUNT;
+  let sum = REGISTER_COUNT * tau(1 - share(RANK_BITS + 1));
   for (let rank = RANK_BITS; rank > 0; rank--) sum = (sum + (histogram[rank] as number)) / 2;
-  sum += REGISTERS * sigma(share(0));
-  return Math.round(((Math.LOG2E / 2) * REGISTERS ** 2) / sum);
+  sum += REGISTER_COUNT * sigma(share(0));
+  return Math.round(((Math.LOG2E / 2) * REGISTER_COUNT ** 2) / sum);
 }
 
 /** Computes Ertl's σ(x) = x + Σ x^(2^k) · 2^(k−1), for k ≥ 1. */

@@ -6,7 +6,7 @@ import { keyTypes, stringValue } from "../header.ts";
 import { notifyKeyChanged, findHeaderForWrite, putHeader, requireType } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";
 import { getString } from "../strings.ts";
-import { Sketch } from "./sketch.ts";
+import { HyperLogLogSketch } from "./sketch.ts";
 
 /** Implements PFADD. Returns whether the key has changed. */
 export function addToSketch(
@@ -14,7 +14,8 @@ export function addToSketch(
   keys: KeyContext,
   { key, elements }: { readonly key: Key; readonly elements: readonly Uint8Array[] },
 ): boolean {
-  const change = (sketch: Sketch) => elements.filter((each) => sketch.add(each)).length > 0;
+  const change = (sketch: HyperLogLogSketch) =>
+    elements.filter((each) => sketch.add(each)).length > 0;
   return update(tx, keys, { key, change });
 }
 
@@ -32,28 +33,34 @@ export function mergeSketches(
   keys: KeyContext,
   { key, sources }: { readonly key: Key; readonly sources: readonly Key[] },
 ): void {
-  const change = (sketch: Sketch): boolean => {
+  const change = (sketch: HyperLogLogSketch): boolean => {
     sketch.merge(unionOf(tx, keys, sources));
     return true;
   };
   update(tx, keys, { key, change });
 }
 
-function unionOf(view: ReadView, keys: KeyContext, [first, ...others]: readonly Key[]): Sketch {
-  const union = new Sketch(first === undefined ? undefined : getString(view, keys, first));
-  for (const key of new Set(others)) union.merge(new Sketch(getString(view, keys, key)));
+function unionOf(
+  view: ReadView,
+  keys: KeyContext,
+  [first, ...others]: readonly Key[],
+): HyperLogLogSketch {
+  const union = new HyperLogLogSketch(
+    first === undefined ? undefined : getString(view, keys, first),
+  );
+  for (const key of new Set(others)) union.merge(new HyperLogLogSketch(getString(view, keys, key)));
   return union;
 }
 
 function update(
   tx: Transaction,
   keys: KeyContext,
-  { key, change }: { readonly key: Key; readonly change: (sketch: Sketch) => boolean },
+  { key, change }: { readonly key: Key; readonly change: (sketch: HyperLogLogSketch) => boolean },
 ): boolean {
   const before = findHeaderForWrite(tx, keys, key);
   const type = keyTypes.string;
   requireType(before, type);
-  const sketch = new Sketch(before && stringValue(before));
+  const sketch = new HyperLogLogSketch(before && stringValue(before));
   if (!change(sketch) && before !== undefined) return false;
   const value = sketch.encode();
   putHeader(tx, keys, { key, type, before, expiry: "keep", bodyBytes: value.length }).set(value);

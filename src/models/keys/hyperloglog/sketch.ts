@@ -8,17 +8,17 @@
  *              1vvvvvnn                      n registers with the value v
  */
 import { KeyError } from "../key-error.ts";
-import { estimateCardinality, INDEX_BITS, RANK_BITS, REGISTERS } from "./estimate.ts";
+import { estimateCardinality, INDEX_BITS, RANK_BITS, REGISTER_COUNT } from "./estimate.ts";
 import { murmur64 } from "./murmur64.ts";
 
 const HEADER_BYTES = 16;
-const DENSE_BYTES = (REGISTERS * 6) / 8;
+const DENSE_BYTES = (REGISTER_COUNT * 6) / 8;
 /** Redis' default for hll-sparse-max-bytes. */
 const SPARSE_BYTES_MAX = 3000;
 const SPARSE_RANK_MAX = 32;
 const SEED = 0xadc83b19;
 
-export class Sketch {
+export class HyperLogLogSketch {
   /**
    * The registers: a buffer in the dense encoding, or a sorted array with `index << 6 | rank` for
    * each nonzero register.
@@ -43,10 +43,10 @@ export class Sketch {
     let zeros = RANK_BITS;
     if (rest !== 0) zeros = trailingZeros(rest);
     else if (high !== 0) zeros = 32 - INDEX_BITS + trailingZeros(high);
-    return this.#raise(low & (REGISTERS - 1), zeros + 1);
+    return this.#raise(low & (REGISTER_COUNT - 1), zeros + 1);
   }
 
-  merge(other: Sketch): void {
+  merge(other: HyperLogLogSketch): void {
     if (!Array.isArray(other.#registers)) this.#dense();
     other.#forEach((index, rank) => this.#raise(index, rank));
   }
@@ -54,7 +54,7 @@ export class Sketch {
   count(): number {
     const histogram = new Uint32Array(64);
     this.#forEach((_index, rank) => (histogram[rank] as number)++);
-    histogram[0] = REGISTERS - histogram.reduce((sum, count) => sum + count);
+    histogram[0] = REGISTER_COUNT - histogram.reduce((sum, count) => sum + count);
     return Math.min(estimateCardinality(histogram), Number.MAX_SAFE_INTEGER);
   }
 
@@ -74,7 +74,7 @@ export class Sketch {
   #forEach(visit: (index: number, rank: number) => void): void {
     const registers = this.#registers;
     if (Array.isArray(registers)) return registers.forEach((each) => visit(each >> 6, each & 63));
-    for (let index = 0; index < REGISTERS; index++) {
+    for (let index = 0; index < REGISTER_COUNT; index++) {
       const rank = denseRank(registers, index);
       if (rank > 0) visit(index, rank);
     }
@@ -131,16 +131,16 @@ function raiseSparse(registers: number[], index: number, rank: number): boolean 
 function decodeRuns(runs: Buffer): number[] {
   const registers: number[] = [];
   let index = 0;
-  for (let at = 0; at < runs.length && index <= REGISTERS; at++) {
+  for (let at = 0; at < runs.length && index <= REGISTER_COUNT; at++) {
     const code = runs[at] as number;
     if (code < 0x40) index += code + 1;
-    else if (code < 0x80) index += ((code & 0x3f) << 8) + (runs[++at] ?? REGISTERS) + 1;
+    else if (code < 0x80) index += ((code & 0x3f) << 8) + (runs[++at] ?? REGISTER_COUNT) + 1;
     else {
       const rank = ((code >> 2) & 31) + 1;
       for (let left = code & 3; left >= 0; left--) registers.push((index++ << 6) | rank);
     }
   }
-  if (index !== REGISTERS) throw new KeyError("INVALIDOBJ Corrupted HLL object detected");
+  if (index !== REGISTER_COUNT) throw new KeyError("INVALIDOBJ Corrupted HLL object detected");
   return registers;
 }
 
@@ -161,6 +161,6 @@ function encodeRuns(registers: readonly number[]): number[] {
     next = (first >> 6) + count;
     at += count;
   }
-  skipTo(REGISTERS);
+  skipTo(REGISTER_COUNT);
   return runs;
 }

@@ -16,7 +16,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
 import { corruptListError, PieceTree } from "./piece-tree.ts";
-import type { ListPiece, IndexSpan } from "./piece-tree.ts";
+import type { ListPiece, ListIndexRange } from "./piece-tree.ts";
 
 /**
  * The number of positions in a lane (an independently numbered range of element rows), chosen to
@@ -57,7 +57,7 @@ export class List {
   }
 
   /** Yields the elements in an index range. The list must not be modified during the iteration. */
-  *values({ from, to }: IndexSpan, reverse: boolean): Generator<Uint8Array, void> {
+  *values({ from, to }: ListIndexRange, reverse: boolean): Generator<Uint8Array, void> {
     for (let done = 0; done < to - from;) {
       const { piece, offset } = this.#pieces.find(reverse ? to - 1 - done : from + done);
       const position = piece.start + offset;
@@ -90,7 +90,7 @@ export class List {
     this.#collection.count += values.length;
   }
 
-  remove(tx: Transaction, span: IndexSpan): void {
+  remove(tx: Transaction, span: ListIndexRange): void {
     if (span.to <= span.from) return;
     const pieces = this.#pieces.remove(span);
     const count = span.to - span.from;

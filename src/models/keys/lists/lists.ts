@@ -4,11 +4,11 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Collection } from "../collection.ts";
 import { keyTypes } from "../header.ts";
-import { KeyError, noSuchKey } from "../key-error.ts";
+import { KeyError, noSuchKeyMessage } from "../key-error.ts";
 import type { KeyContext } from "../keys.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import { List } from "./list.ts";
-import type { IndexSpan } from "./piece-tree.ts";
+import type { ListIndexRange } from "./piece-tree.ts";
 
 export type ListEnd = "left" | "right";
 
@@ -55,7 +55,7 @@ export function getElements(view: ReadView, keys: KeyContext, range: ListRange):
   return list === undefined ? [] : collect(list, spanIn(list, range), false);
 }
 
-export interface ListSearch {
+export interface ListSearchRequest {
   readonly value: Uint8Array;
   /**
    * The number of the first match to return, starting at 1. A negative rank searches from the
@@ -71,17 +71,17 @@ export interface ListSearch {
 export function findElements(
   view: ReadView,
   keys: KeyContext,
-  search: ListSearch & Element,
+  search: ListSearchRequest & Element,
 ): number[] {
   const list = readList(view, keys, search.key);
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   return Array.from(list === undefined ? [] : matches(list, search), (index) => {
     limit.add(0);
     return index;
   });
 }
 
-export interface ListPush {
+export interface ListPushRequest {
   readonly key: Key;
   readonly end: ListEnd;
   readonly values: readonly Uint8Array[];
@@ -89,7 +89,7 @@ export interface ListPush {
 }
 
 /** Implements LPUSH, RPUSH, LPUSHX and RPUSHX. Returns the new length. */
-export function pushElements(tx: Transaction, keys: KeyContext, push: ListPush): number {
+export function pushElements(tx: Transaction, keys: KeyContext, push: ListPushRequest): number {
   const list = openList(tx, keys, push.key);
   if (push.values.length > 0 && (list.length > 0 || push.onlyIfExists !== true)) {
     pushTo(tx, list, push);
@@ -113,7 +113,7 @@ export function popElements(
   return values;
 }
 
-export interface ListMove {
+export interface ListMoveRequest {
   readonly source: Key;
   readonly destination: Key;
   readonly from: ListEnd;
@@ -124,7 +124,7 @@ export interface ListMove {
 export function moveElement(
   tx: Transaction,
   keys: KeyContext,
-  move: ListMove,
+  move: ListMoveRequest,
 ): Uint8Array | undefined {
   const { destination: key } = move;
   const source = findList(tx, keys, move.source);
@@ -148,7 +148,7 @@ export function setElement(
   { key, index, value }: Element & { readonly index: number },
 ): void {
   const list = findList(tx, keys, key);
-  if (list === undefined) throw new KeyError(noSuchKey);
+  if (list === undefined) throw new KeyError(noSuchKeyMessage);
   const at = indexIn(list, index);
   if (at === undefined) throw new KeyError("ERR index out of range");
   list.set(tx, at, value);
@@ -185,7 +185,7 @@ export function removeElements(
   if (list === undefined) return 0;
   const search = { value, rank: count < 0 ? -1 : 1, count: Math.abs(count), comparedMax: 0 };
   const spans: { from: number; to: number }[] = [];
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   for (const index of matches(list, search)) {
     const last = spans.at(-1);
     if (last?.to === index) last.to++;
@@ -228,7 +228,7 @@ function openList(tx: Transaction, keys: KeyContext, key: Key): List {
   return new List(tx, Collection.open(tx, keys, { key, type }));
 }
 
-function pushTo(tx: Transaction, list: List, { end, values }: ListPush): void {
+function pushTo(tx: Transaction, list: List, { end, values }: ListPushRequest): void {
   if (end === "right") list.insert(tx, list.length, values);
   else list.insert(tx, 0, values.length === 1 ? values : values.toReversed());
   list.save(tx, end === "left" ? "lpush" : "rpush");
@@ -238,7 +238,7 @@ function popEvent(end: ListEnd): string {
   return end === "left" ? "lpop" : "rpop";
 }
 
-function* matches(list: List, search: ListSearch): Generator<number, void> {
+function* matches(list: List, search: ListSearchRequest): Generator<number, void> {
   const { value, rank, count, comparedMax } = search;
   const reverse = rank < 0;
   const span = spanAt(list, reverse ? "right" : "left", comparedMax || list.length);
@@ -259,9 +259,9 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
   return length === b.length && a[length - 1] === b[length - 1] && Buffer.compare(a, b) === 0;
 }
 
-function collect(list: List, span: IndexSpan, reverse: boolean): Uint8Array[] {
+function collect(list: List, span: ListIndexRange, reverse: boolean): Uint8Array[] {
   if (span.to - span.from === 1) return [list.get(span.from)];
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   const values: Uint8Array[] = [];
   for (const value of list.values(span, reverse)) {
     limit.add(value.length);
@@ -275,14 +275,14 @@ function indexIn({ length }: List, index: number): number | undefined {
   return at >= 0 && at < length ? at : undefined;
 }
 
-function spanIn({ length }: List, { start, stop }: ListRange): IndexSpan {
+function spanIn({ length }: List, { start, stop }: ListRange): ListIndexRange {
   const from = Math.max(0, start < 0 ? length + start : start);
   const to = Math.min(length, (stop < 0 ? length + stop : stop) + 1);
   return from < to ? { from, to } : { from: 0, to: 0 };
 }
 
 /** Returns the index range of up to `count` elements at one end of the list. */
-function spanAt({ length }: List, end: ListEnd, count: number): IndexSpan {
+function spanAt({ length }: List, end: ListEnd, count: number): ListIndexRange {
   const taken = Math.min(count, length);
   return end === "left" ? { from: 0, to: taken } : { from: length - taken, to: length };
 }

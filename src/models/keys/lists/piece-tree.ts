@@ -34,12 +34,12 @@ export interface ListPiece {
 type Entries = readonly ListPiece[];
 
 /** Indexes of elements: from <= index < to. */
-export interface IndexSpan {
+export interface ListIndexRange {
   readonly from: number;
   readonly to: number;
 }
 
-interface Splice extends IndexSpan {
+interface Splice extends ListIndexRange {
   /** The piece to insert. It may be set only if the index range to remove is empty. */
   readonly inserted: ListPiece | undefined;
   readonly removed: ListPiece[];
@@ -99,7 +99,7 @@ export class PieceTree {
   }
 
   /** Removes the elements in an index range, and returns their pieces in order. */
-  remove({ from, to }: IndexSpan): readonly ListPiece[] {
+  remove({ from, to }: ListIndexRange): readonly ListPiece[] {
     const removed: ListPiece[] = [];
     this.#spliceRoot({ from, to, inserted: undefined, removed });
     return removed;

@@ -5,7 +5,7 @@
 import { CronosError } from "../../../base/errors.ts";
 
 /** The maximum size of a string in Redis. */
-export const TEXT_BYTES_MAX = 512 * 1024 * 1024;
+export const RDB_STRING_BYTES_MAX = 512 * 1024 * 1024;
 /** The highest LZF compression ratio: a 3-byte back reference expands to 264 bytes. */
 const LZF_RATIO_MAX = 88;
 
@@ -38,8 +38,8 @@ export class RdbInput {
     if (form !== 3) throw invalidDumpError(`it has a text of the unknown form ${form}`);
     const packed = yield* this.length();
     const size = yield* this.length();
-    if (size > TEXT_BYTES_MAX) throw invalidDumpError(`it has a text of ${size} bytes`);
-    if ((this.#unpacked += size) > this.#unpackedMax) throw dumpTooLarge(this.#unpackedMax);
+    if (size > RDB_STRING_BYTES_MAX) throw invalidDumpError(`it has a text of ${size} bytes`);
+    if ((this.#unpacked += size) > this.#unpackedMax) throw dumpTooLargeError(this.#unpackedMax);
     return decompressLzf(yield packed, size);
   }
 }
@@ -57,7 +57,7 @@ export function invalidDumpError(reason: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `The dump cannot be read: ${reason}`);
 }
 
-export function dumpTooLarge(bytesMax: number): CronosError {
+export function dumpTooLargeError(bytesMax: number): CronosError {
   const text = `Dumped value needs more than ${bytesMax} bytes`;
   return new CronosError("TOO_LARGE", `${text}: copy it in parts, with the commands of its type`);
 }

@@ -1,7 +1,7 @@
 /** Writes the lengths, strings and listpacks of Redis' RDB format, without compression. */
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { dumpTooLarge } from "./rdb-input.ts";
+import { dumpTooLargeError } from "./rdb-input.ts";
 
 const BYTES_MAX = 128 * 1024 * 1024;
 
@@ -18,7 +18,7 @@ export class RdbOutput {
   /** Appends `count` bytes, which the caller must fill before the next write. Throws TOO_LARGE. */
   reserve(count: number): Buffer {
     const end = this.#size + count;
-    if (end > BYTES_MAX) throw dumpTooLarge(BYTES_MAX);
+    if (end > BYTES_MAX) throw dumpTooLargeError(BYTES_MAX);
     if (end > this.#buffer.length) {
       this.#buffer = Buffer.concat([this.written], Math.min(2 * end, BYTES_MAX));
     }

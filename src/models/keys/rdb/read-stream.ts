@@ -16,7 +16,7 @@ import type { StreamId } from "../streams/stream-id.ts";
 import { listpackEntries } from "./packed-lists.ts";
 import { invalidDumpError } from "./rdb-input.ts";
 import type { RdbInput, RdbReader } from "./rdb-input.ts";
-import { entryFlags, rdbTypes } from "./value-parts.ts";
+import { streamEntryFlags, rdbTypes } from "./value-parts.ts";
 import type { StreamPart } from "./value-parts.ts";
 
 /** The maximum number of fields in one stream entry. */
@@ -101,9 +101,10 @@ function* entriesIn(base: Buffer, listpack: Buffer) {
   for (let left = count; left > 0; left--) {
     const flags = Number(integer());
     const id = idOf(base.readBigUInt64BE(0) + integer(), base.readBigUInt64BE(8) + integer());
-    const fields = flags & entryFlags.sameNames ? names.flatMap((n) => [n, text()]) : texts(2);
+    const fields =
+      flags & streamEntryFlags.sameNames ? names.flatMap((n) => [n, text()]) : texts(2);
     text();
-    if ((flags & entryFlags.deleted) === 0) yield { kind: "entry", id, fields } as const;
+    if ((flags & streamEntryFlags.deleted) === 0) yield { kind: "entry", id, fields } as const;
   }
   if (items.next().done !== true)
     throw invalidDumpError("a node of a stream has uncounted entries");

@@ -45,7 +45,7 @@ export function restoreKey(tx: Transaction, keys: KeyContext, restore: RestoreRe
     removeKey(tx, keys, { key, row: old });
   }
   const quiet = { space: keys.space, now: keys.now, watcher: withoutNotifications(keys.watcher) };
-  const builder = new KeyBuilder(tx, quiet, key);
+  const builder = new RestoredKeyBuilder(tx, quiet, key);
   try {
     for (const part of decodeDumpPayload(payload)) builder.add(part);
     builder.finish();
@@ -75,7 +75,7 @@ export function decodeDumpPayload(payload: Buffer): Iterable<ValuePart> {
  * Builds a key from decoded parts. The key must be new, or hold only earlier parts of the same
  * value.
  */
-export class KeyBuilder {
+export class RestoredKeyBuilder {
   readonly #tx: Transaction;
   readonly #keys: KeyContext;
   readonly #key: Key;

@@ -40,7 +40,7 @@ export const rdbTypes = {
   streamWithActiveTimes: 21,
 } as const;
 
-export const entryFlags = { deleted: 1, sameNames: 2 } as const;
+export const streamEntryFlags = { deleted: 1, sameNames: 2 } as const;
 
 export function bytesOfPart(part: ValuePart): number {
   if (part.kind === "entry") return part.fields.reduce((sum, field) => sum + field.length, 0);

@@ -6,17 +6,17 @@ import { ConsumerGroup } from "../streams/consumer-group.ts";
 import { allIds, ID_BYTES, lowestId } from "../streams/stream-id.ts";
 import type { StreamId } from "../streams/stream-id.ts";
 import type { GroupState, PendingEntry, StreamState } from "../streams/stream-rows.ts";
-import { BLOCK_ENTRIES } from "../streams/stream.ts";
+import { BLOCK_ENTRIES_DEFAULT } from "../streams/stream.ts";
 import type { Stream, StreamEntry } from "../streams/stream.ts";
 import { listpackOf, RdbOutput } from "./rdb-output.ts";
 import type { ListpackItem } from "./rdb-output.ts";
-import { entryFlags } from "./value-parts.ts";
+import { streamEntryFlags } from "./value-parts.ts";
 
 export function writeStream(out: RdbOutput, stream: Stream): void {
-  const nodes = Math.ceil(stream.length / BLOCK_ENTRIES);
+  const nodes = Math.ceil(stream.length / BLOCK_ENTRIES_DEFAULT);
   out.length(nodes);
   for (let left = nodes, after = lowestId; left > 0; left--) {
-    const entries = stream.after(after, BLOCK_ENTRIES);
+    const entries = stream.after(after, BLOCK_ENTRIES_DEFAULT);
     writeStreamNode(out, entries);
     after = must(entries.at(-1)).id;
   }
@@ -56,7 +56,7 @@ export function writeStreamNode(out: RdbOutput, entries: readonly StreamEntry[])
       fields.length === 2 * names.length &&
       names.every((name, at) => Buffer.compare(name, must(fields[2 * at])) === 0);
     const body = isSame ? fields.filter((_, at) => at % 2 === 1) : [fields.length / 2, ...fields];
-    const head = [isSame ? entryFlags.sameNames : 0, ms - baseMs, sequence - baseSequence];
+    const head = [isSame ? streamEntryFlags.sameNames : 0, ms - baseMs, sequence - baseSequence];
     return [...head, ...body, head.length + body.length];
   });
   out.text(first.id).text(listpackOf([entries.length, 0, names.length, ...names, 0, ...items]));

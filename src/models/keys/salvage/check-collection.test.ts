@@ -9,7 +9,7 @@ import { expireKey, expiryOfKey } from "../generic.ts";
 import { elementsPrefix } from "../key-types.ts";
 import { insertElement } from "../lists/lists.ts";
 import { dumpKey } from "../rdb/dump-key.ts";
-import { KeyBuilder, decodeDumpPayload } from "../rdb/restore-key.ts";
+import { RestoredKeyBuilder, decodeDumpPayload } from "../rdb/restore-key.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
 import { encodeIdPart, lowestId } from "../streams/stream-id.ts";
 
@@ -34,7 +34,7 @@ const contents = {
 async function filled(type: keyof typeof contents): Promise<KeysFixture & { prefix: string }> {
   const db = await keysFixture();
   return db.run((tx, keys) => {
-    const builder = new KeyBuilder(tx, keys, key);
+    const builder = new RestoredKeyBuilder(tx, keys, key);
     for (const part of contents[type]) builder.add(part);
     builder.finish();
     // These changes fragment the list, so that its piece tree gets inner nodes.

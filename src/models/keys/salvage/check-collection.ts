@@ -20,7 +20,7 @@ import {
 import type { KeyTypeName } from "../header.ts";
 import { keyTypeInfoOfHeader } from "../key-types.ts";
 import type { KeyContext } from "../keys.ts";
-import { KeyBuilder } from "../rdb/restore-key.ts";
+import { RestoredKeyBuilder } from "../rdb/restore-key.ts";
 import { bytesOfPart } from "../rdb/value-parts.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
 import type { Keyspace } from "../rows.ts";
@@ -103,7 +103,7 @@ function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id
   for (const batch of batchesOf(parts)) {
     yield (tx: Transaction): void => {
       tx.put(row, draft);
-      const builder = new KeyBuilder(tx, repairContext(space), key);
+      const builder = new RestoredKeyBuilder(tx, repairContext(space), key);
       if (group !== undefined) builder.continueGroup(group);
       for (const part of batch) builder.add(part);
       builder.finish();

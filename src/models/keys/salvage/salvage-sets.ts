@@ -7,7 +7,7 @@ import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { LONG_MEMBER_BYTES, decodeMember } from "../members.ts";
+import { LONG_MEMBER_BYTES_MIN, decodeMember } from "../members.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
 import { MemberSet } from "../sets/member-set.ts";
 import { RankIndex, sortedSetRowKinds } from "../sorted/rank-index.ts";
@@ -39,7 +39,7 @@ export function salvageSortedSet(view: ReadView, collection: Collection): Salvag
       const score = row.readDoubleLE();
       const other = view.get(order + scoreKey(score) + tail);
       isPaired &&= other !== undefined;
-      if (other === undefined && tail.length >= LONG_MEMBER_BYTES) continue;
+      if (other === undefined && tail.length >= LONG_MEMBER_BYTES_MIN) continue;
       yield { kind: "zset", value: keyToBytes(other ? decodeMember(tail, other) : tail), score };
     }
     for (const [place, row] of rowsWithPrefix(view, order)) {

@@ -7,7 +7,7 @@ import { Collection } from "../collection.ts";
 import { deleteKey } from "../generic.ts";
 import { keyTypes } from "../header.ts";
 import type { KeyContext } from "../keys.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import { MemberSet } from "./member-set.ts";
 
 const type = keyTypes.set;
@@ -105,7 +105,7 @@ export function isInteger(member: Key): boolean {
 
 /** Collects members for a reply. */
 export function listMembers(members: Iterable<Key>): Key[] {
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   const list: Key[] = [];
   for (const member of members) {
     limit.add(member.length);

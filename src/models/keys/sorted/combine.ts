@@ -5,7 +5,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { headerType, keyTypes } from "../header.ts";
 import { findHeader } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import { readSet } from "../sets/sets.ts";
 import type { SetOperation } from "../sets/sets.ts";
 import type { ScoredMember, SortedSet } from "./sorted-set.ts";
@@ -71,7 +71,7 @@ function* difference([first = empty, ...others]: readonly ScoredSource[]): Gener
 }
 
 function* union(sources: Weighted, join: Join): Generator<ScoredMember> {
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   const scores = new Map<Key, number>();
   for (const { source, weight } of sources) {
     for (const { member, score } of source.all()) {

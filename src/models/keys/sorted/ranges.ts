@@ -13,13 +13,13 @@ export interface Bound<T> {
 
 export type MemberBound = Bound<Key> | "first" | "last";
 
-export type ValueRange =
+export type ScoreOrLexRange =
   | { readonly by: "score"; readonly min: Bound<number>; readonly max: Bound<number> }
   | { readonly by: "lex"; readonly min: MemberBound; readonly max: MemberBound };
 
 /** Ranks include both ends; negative ones count from the end. */
 export type SortedRange =
-  | ValueRange
+  | ScoreOrLexRange
   | { readonly by: "rank"; readonly min: number; readonly max: number };
 
 export interface RangeQuery {
@@ -47,7 +47,7 @@ export function sliceForRangeQuery(set: SortedSet, query: RangeQuery): SortedSet
   return { places: allSortKeys, reverse, skip, limit: Math.max(0, last - skip + 1) };
 }
 
-export function sortKeyRangeOf(set: SortedSet, range: ValueRange): SortKeyRange {
+export function sortKeyRangeOf(set: SortedSet, range: ScoreOrLexRange): SortKeyRange {
   if (range.by === "score") {
     const { min, max } = range;
     return { start: scoreBound(min, min.isExclusive), end: scoreBound(max, !max.isExclusive) };

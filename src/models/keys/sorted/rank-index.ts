@@ -23,7 +23,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
 import { LowestSortKeyCache } from "./lowest-sort-keys.ts";
 import { RankNode } from "./rank-node.ts";
-import type { RankNodeSlot } from "./rank-node.ts";
+import type { RankNodeEntry } from "./rank-node.ts";
 
 export const BLOCK_ROWS_MAX = 128;
 const SLOTS_MAX = 48;
@@ -172,7 +172,7 @@ export class RankIndex {
   }
 
   /** Splits a block, at the shortest key between its two middle rows. */
-  #halves(path: readonly Step[], count: number): RankNodeSlot[] {
+  #halves(path: readonly Step[], count: number): RankNodeEntry[] {
     const bounded = path.findLast(({ at }) => at > 0);
     const start = bounded?.node.startAt(bounded.at) ?? "";
     const order = this.#collection.prefix + sortedSetRowKinds.order;
@@ -194,7 +194,7 @@ export class RankIndex {
    * Replaces the node entry at the end of `path` with zero or two entries, splitting or removing
    * nodes as needed.
    */
-  #replace(path: readonly Step[], others: readonly RankNodeSlot[]): void {
+  #replace(path: readonly Step[], others: readonly RankNodeEntry[]): void {
     const { node, at } = path.at(-1) as Step;
     const slots = node.slots.toSpliced(at, 1, ...others);
     const above = path.slice(0, -1);
@@ -211,7 +211,7 @@ export class RankIndex {
   }
 
   /** Creates a node and returns the entry that points to it from its parent. */
-  #newNode(slots: readonly RankNodeSlot[]): RankNodeSlot {
+  #newNode(slots: readonly RankNodeEntry[]): RankNodeEntry {
     const node = new RankNode(this.#nextId++, noBytes, noBytes);
     node.slots = slots;
     (this.#nodes ??= new Map()).set(node.id, node);
@@ -239,6 +239,6 @@ export class RankIndex {
   }
 }
 
-function sumOf(slots: readonly RankNodeSlot[]): number {
+function sumOf(slots: readonly RankNodeEntry[]): number {
   return slots.reduce((sum, { count }) => sum + count, 0);
 }

@@ -15,7 +15,7 @@ import type { Key } from "../../../base/key.ts";
 const COUNT_BYTES = 4;
 const SLOT_BYTES = 8;
 
-export interface RankNodeSlot {
+export interface RankNodeEntry {
   readonly start: Key;
   readonly child: number;
   readonly count: number;
@@ -72,14 +72,14 @@ export class RankNode {
     this.counts.writeUInt32LE(this.countAt(at) + delta, COUNT_BYTES * at);
   }
 
-  get slots(): readonly RankNodeSlot[] {
+  get slots(): readonly RankNodeEntry[] {
     return Array.from({ length: this.length }, (_, at) => {
       return { start: this.startAt(at), child: this.childAt(at), count: this.countAt(at) };
     });
   }
 
   /** Replaces all entries of the node. An empty node is deleted when the index is saved. */
-  set slots(slots: readonly RankNodeSlot[]) {
+  set slots(slots: readonly RankNodeEntry[]) {
     const starts = slots.map(({ start }) => start).join("");
     let end = SLOT_BYTES * slots.length;
     this.shape = Buffer.allocUnsafe(end + starts.length);

@@ -13,7 +13,7 @@ import {
   popFromSortedSet,
   readSortedSet,
   removeSortedRange,
-  sortedRange,
+  readSortedSetRange,
 } from "./sorted-sets.ts";
 
 const key = "z";
@@ -77,7 +77,7 @@ for (const seed of seeds(1, 10)) {
           const reverse = n % 2 === 0;
           const some = { by: "rank", min: rank, max: rank + 4 } as const;
           const expected = (reverse ? model.toReversed() : model).slice(rank, rank + 5);
-          assert.deepEqual(sortedRange(set, { range: some, reverse }), expected);
+          assert.deepEqual(readSortedSetRange(set, { range: some, reverse }), expected);
         }
         await db.pass(0);
       }

@@ -17,9 +17,14 @@ import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { LONG_MEMBER_BYTES, memberKeySuffix, memberRowValue, randomSample } from "../members.ts";
+import {
+  LONG_MEMBER_BYTES_MIN,
+  memberKeySuffix,
+  memberRowValue,
+  randomSample,
+} from "../members.ts";
 import type { MemberPage } from "../members.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import { BLOCK_ROWS_MAX, sortKeyUpperBound, RankIndex, sortedSetRowKinds } from "./rank-index.ts";
 import { readScoreKey, SCORE_BYTES, scoreKey } from "./scores.ts";
 
@@ -102,7 +107,7 @@ export class SortedSet {
       ? first.fill(this.#sortKeysFrom(first.lowest ?? ""))
       : undefined;
     const place = first.lowest ?? left;
-    if (place === undefined || place.length >= LONG_MEMBER_BYTES) return undefined;
+    if (place === undefined || place.length >= LONG_MEMBER_BYTES_MIN) return undefined;
     return { member: place.slice(SCORE_BYTES), score: readScoreKey(place, 0) };
   }
 
@@ -113,10 +118,10 @@ export class SortedSet {
 
   /** Returns the bound just before or just after a member, which need not exist. */
   boundAt({ member, score }: ScoredMember, side: "before" | "after"): Key {
-    if (member.length < LONG_MEMBER_BYTES) {
+    if (member.length < LONG_MEMBER_BYTES_MIN) {
       return scoreKey(score) + member + (side === "after" ? "\0" : "");
     }
-    const head = scoreKey(score) + member.slice(0, LONG_MEMBER_BYTES);
+    const head = scoreKey(score) + member.slice(0, LONG_MEMBER_BYTES_MIN);
     for (const [row, tied] of this.#tied(this.#order + head)) {
       if (side === "after" ? tied > member : tied >= member) return row.slice(this.#order.length);
     }
@@ -145,7 +150,7 @@ export class SortedSet {
     for (const [row, value] of this.#rows(near.places, { reverse: near.reverse, limit })) {
       if (skip-- > 0) continue;
       if (value.length > 0 && tied?.has(row) !== true) {
-        tied = this.#tied(row.slice(0, memberAt + LONG_MEMBER_BYTES));
+        tied = this.#tied(row.slice(0, memberAt + LONG_MEMBER_BYTES_MIN));
       }
       const member = value.length > 0 ? (tied?.get(row) as Key) : row.slice(memberAt);
       yield { member, score: readScoreKey(row, this.#order.length) };
@@ -169,7 +174,7 @@ export class SortedSet {
     const items = rows.slice(0, limit).map(([row, value]) => {
       const score = asBuffer(value).readDoubleLE(0);
       const tail = row.slice(start.length);
-      const isLong = tail.length > LONG_MEMBER_BYTES;
+      const isLong = tail.length > LONG_MEMBER_BYTES_MIN;
       const long = isLong ? this.#view.get(this.#order + scoreKey(score) + tail) : undefined;
       return { member: long === undefined ? tail : keyFromBytes(long), score };
     });
@@ -226,7 +231,7 @@ export class SortedSet {
    * row to the member that belongs at its position.
    */
   #tied(prefix: Key): ReadonlyMap<Key, Key> {
-    const limit = new ResultLimit();
+    const limit = new ResultSizeLimiter();
     const rows: Key[] = [];
     const members: Key[] = [];
     for (const [row, value] of this.#view.range(prefix, keyAfterPrefix(prefix))) {

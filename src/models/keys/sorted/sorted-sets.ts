@@ -7,7 +7,7 @@ import { deleteKey } from "../generic.ts";
 import { keyTypes } from "../header.ts";
 import { KeyError } from "../key-error.ts";
 import type { KeyContext } from "../keys.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import { sliceForRangeQuery } from "./ranges.ts";
 import type { RangeQuery, SortedRange } from "./ranges.ts";
 import { allSortKeys, SortedSet } from "./sorted-set.ts";
@@ -134,13 +134,13 @@ export function popFromSortedSet(
 }
 
 /** Implements ZRANGE and its variants. */
-export function sortedRange(set: SortedSet | undefined, query: RangeQuery): ScoredMember[] {
+export function readSortedSetRange(set: SortedSet | undefined, query: RangeQuery): ScoredMember[] {
   return set === undefined ? [] : collectScoredMembers(set.read(sliceForRangeQuery(set, query)));
 }
 
 /** Collects members for a reply. */
 export function collectScoredMembers(entries: Iterable<ScoredMember>): ScoredMember[] {
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   const list: ScoredMember[] = [];
   for (const entry of entries) {
     limit.add(entry.member.length);

@@ -1,7 +1,7 @@
 /** Delivering, acknowledging and claiming the entries of a consumer group, as in Redis 7. */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import type { ConsumerGroup } from "./consumer-group.ts";
 import { adjacentId, allIds, highestId, lowestId } from "./stream-id.ts";
 import type { IdRange, StreamId } from "./stream-id.ts";
@@ -12,19 +12,19 @@ export const ENTRIES_READ_UNKNOWN = -1;
 /** XAUTOCLAIM scans this many pending entries for each entry that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
 
-export interface GroupRead {
+export interface GroupReadRequest {
   readonly consumer: Key;
   readonly count: number;
   /** The NOACK option: delivered entries are not added to the pending list. */
   readonly noAck: boolean;
-  readonly limit: ResultLimit;
+  readonly limit: ResultSizeLimiter;
 }
 
 /** Implements XREADGROUP with ">". Without new entries it writes nothing. */
 export function deliverNewEntries(
   tx: Transaction,
   group: ConsumerGroup,
-  read: GroupRead,
+  read: GroupReadRequest,
 ): StreamEntry[] {
   const { stream, state } = group;
   const { consumer } = read;
@@ -47,7 +47,7 @@ export function deliverNewEntries(
 export function redeliverPending(
   tx: Transaction,
   group: ConsumerGroup,
-  read: GroupRead & { readonly after: StreamId },
+  read: GroupReadRequest & { readonly after: StreamId },
 ): StreamEntry[] {
   const { stream } = group;
   const consumer = group.touchConsumer(tx, read.consumer);
@@ -79,17 +79,17 @@ export interface PendingRange extends IdRange {
 export function listPending(group: ConsumerGroup, range: PendingRange): PendingEntry[] {
   const consumer = range.consumer === undefined ? undefined : group.consumer(range.consumer);
   if (range.count <= 0 || consumer?.name !== range.consumer) return [];
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   const found: PendingEntry[] = [];
   for (const entry of group.pendingIn({ ...range, count: allIds.count }, consumer)) {
-    if (idleMs(group, entry) < range.minIdleMs) continue;
+    if (pendingEntryIdleMs(group, entry) < range.minIdleMs) continue;
     limit.add(entry.consumer.length);
     if (found.push(entry) === range.count) break;
   }
   return found;
 }
 
-export function idleMs({ stream }: ConsumerGroup, entry: PendingEntry): number {
+export function pendingEntryIdleMs({ stream }: ConsumerGroup, entry: PendingEntry): number {
   return Math.max(0, stream.now - entry.deliveredAt);
 }
 
@@ -122,7 +122,7 @@ export function claimEntries(
 }
 
 /** Implements XAUTOCLAIM. `next` is where to continue, or 0-0 at the end. */
-export function claimIdle(
+export function claimIdleEntries(
   tx: Transaction,
   group: ConsumerGroup,
   claim: StreamClaimOptions & { readonly start: StreamId; readonly count: number },
@@ -136,7 +136,8 @@ export function claimIdle(
       next = id;
       break;
     }
-    if (idleMs(group, entry) >= claim.minIdleMs || !group.stream.has(id)) chosen.push(id);
+    if (pendingEntryIdleMs(group, entry) >= claim.minIdleMs || !group.stream.has(id))
+      chosen.push(id);
   }
   const claimed: StreamId[] = [];
   const deleted: StreamId[] = [];
@@ -155,7 +156,8 @@ function claimOne(
   const { stream } = group;
   if (!stream.has(id)) return group.deletePending(tx, id) ? "deleted" : "skipped";
   const before = group.pending(id);
-  if (before ? idleMs(group, before) < claim.minIdleMs : claim.force !== true) return "skipped";
+  if (before ? pendingEntryIdleMs(group, before) < claim.minIdleMs : claim.force !== true)
+    return "skipped";
   const { consumer, deliveredAt = -1, deliveries = -1 } = claim;
   group.touchConsumer(tx, consumer);
   group.putPending(tx, {
@@ -168,7 +170,7 @@ function claimOne(
 }
 
 /** Returns how many entries the group has not read; undefined if deletions make that unknown. */
-export function lagOf({ stream, state }: ConsumerGroup): number | undefined {
+export function consumerGroupLag({ stream, state }: ConsumerGroup): number | undefined {
   const { entriesAdded } = stream.state;
   if (entriesAdded === 0) return 0;
   const isCounted =

@@ -1,7 +1,7 @@
 /** The operations that change the entries of a stream, as in Redis 7. */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { KeyError, noSuchKey } from "../key-error.ts";
+import { KeyError, noSuchKeyMessage } from "../key-error.ts";
 import { notifyKeyChanged } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";
 import { adjacentId, ID_BYTES, encodeIdPart, lowestId, lowestIdPart } from "./stream-id.ts";
@@ -70,7 +70,7 @@ export function trimStream(tx: Transaction, stream: Stream, trim: StreamTrimOpti
   return removed;
 }
 
-export interface StreamPosition {
+export interface SetStreamIdRequest {
   readonly key: Key;
   readonly id: StreamId;
   readonly entriesAdded: number | undefined;
@@ -79,9 +79,9 @@ export interface StreamPosition {
 }
 
 /** Implements XSETID. */
-export function setStreamId(tx: Transaction, keys: KeyContext, position: StreamPosition): void {
+export function setStreamId(tx: Transaction, keys: KeyContext, position: SetStreamIdRequest): void {
   const stream = Stream.find(tx, keys, position.key);
-  if (stream === undefined) throw new KeyError(noSuchKey);
+  if (stream === undefined) throw new KeyError(noSuchKeyMessage);
   const { state } = stream;
   const { id, entriesAdded = state.entriesAdded, maxDeletedId } = position;
   if (id < (stream.lastEntry()?.id ?? lowestId))

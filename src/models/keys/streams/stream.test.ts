@@ -5,9 +5,9 @@ import { countElementRows, countRowAccesses } from "../../../../test/support/row
 import { seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import { ConsumerGroup } from "./consumer-group.ts";
-import { claimIdle, deliverNewEntries } from "./deliveries.ts";
+import { claimIdleEntries, deliverNewEntries } from "./deliveries.ts";
 import { addEntry, trimStream } from "./entries.ts";
 import { allIds, lowestId } from "./stream-id.ts";
 import { Stream } from "./stream.ts";
@@ -93,7 +93,7 @@ test("entries are claimed once idle, and a destroyed group leaves no rows", asyn
       consumer: name,
       count: 1,
       noAck: false,
-      limit: new ResultLimit(),
+      limit: new ResultSizeLimiter(),
     });
   });
   const claim = { consumer: "b", minIdleMs: 100, justIds: false, start: lowestId, count: 1 };
@@ -101,7 +101,7 @@ test("entries are claimed once idle, and a destroyed group leaves no rows", asyn
     await db.pass(50);
     db.run((tx, at) => {
       const group = must(ConsumerGroup.find(Stream.open(tx, at, key), name));
-      assert.deepEqual(claimIdle(tx, group, claim).claimed, expected);
+      assert.deepEqual(claimIdleEntries(tx, group, claim).claimed, expected);
     });
   }
   db.run((tx, at) => ConsumerGroup.find(Stream.open(tx, at, key), name)?.destroy(tx));

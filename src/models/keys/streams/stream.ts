@@ -13,13 +13,13 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { Collection } from "../collection.ts";
 import { keyTypes } from "../header.ts";
 import type { KeyContext } from "../keys.ts";
-import { ResultLimit } from "../result-limit.ts";
+import { ResultSizeLimiter } from "../result-limit.ts";
 import { adjacentId, allIds, highestId, lowestId } from "./stream-id.ts";
 import type { IdRange, StreamId } from "./stream-id.ts";
 import { decodeFields, decodeState, encodeState, putFields, rowsById } from "./stream-rows.ts";
 import type { StreamState } from "./stream-rows.ts";
 
-export const BLOCK_ENTRIES = 100;
+export const BLOCK_ENTRIES_DEFAULT = 100;
 export const BLOCK_ENTRIES_MAX = 10_000;
 /**
  * The limit on a block's field names and values. It bounds the extra data that approximate trimming
@@ -95,7 +95,7 @@ export class Stream {
     return this.#collection.prefix;
   }
 
-  get(id: StreamId, limit: ResultLimit): StreamEntry {
+  get(id: StreamId, limit: ResultSizeLimiter): StreamEntry {
     const row = this.view.get(this.#entries + id);
     return { id, fields: row && fieldsOf(row, limit) };
   }
@@ -104,13 +104,13 @@ export class Stream {
     return this.view.get(this.#entries + id) !== undefined;
   }
 
-  range(range: IdRange, limit = new ResultLimit()): StreamEntry[] {
+  range(range: IdRange, limit = new ResultSizeLimiter()): StreamEntry[] {
     if (this.length === 0 || range.start > this.state.lastId) return [];
     const rows = rowsById(this.view, this.#entries, range);
     return Array.from(rows, ([id, row]) => ({ id, fields: fieldsOf(row, limit) }));
   }
 
-  after(id: StreamId, count: number, limit?: ResultLimit): StreamEntry[] {
+  after(id: StreamId, count: number, limit?: ResultSizeLimiter): StreamEntry[] {
     const start = adjacentId(id, 1);
     return start === undefined ? [] : this.range({ start, end: highestId, count }, limit);
   }
@@ -120,7 +120,11 @@ export class Stream {
   }
 
   /** Appends an entry, whose id must be greater than the stream's last id. */
-  append(tx: Transaction, { id, fields = [] }: StreamEntry, blockEntries = BLOCK_ENTRIES): void {
+  append(
+    tx: Transaction,
+    { id, fields = [] }: StreamEntry,
+    blockEntries = BLOCK_ENTRIES_DEFAULT,
+  ): void {
     const { state } = this;
     let bytes = 0;
     for (const field of fields) bytes += field.length;
@@ -274,7 +278,7 @@ export class Stream {
   }
 }
 
-function fieldsOf(row: Uint8Array, limit: ResultLimit): readonly Uint8Array[] {
+function fieldsOf(row: Uint8Array, limit: ResultSizeLimiter): readonly Uint8Array[] {
   const fields = decodeFields(row);
   for (const field of fields) limit.add(field.length);
   return fields;

@@ -4,10 +4,10 @@
  */
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations as events } from "../../../engine/operations/event-operations.ts";
-import { mapOperations } from "../../../engine/operations/key-operations.ts";
+import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
 import { fieldOf } from "../../../engine/operations/operation.ts";
 import type { Operation } from "../../../engine/operations/operation.ts";
-import { operations } from "../../../engine/operations/table.ts";
+import { operationsByName } from "../../../engine/operations/table.ts";
 
 export type RpcOperation = Pick<Operation, "writes" | "isUnlimited" | "audit"> & Partial<Operation>;
 
@@ -60,7 +60,7 @@ export const rpcOperations: Readonly<Record<string, RpcOperation>> = {
   DeleteSchedule: events.deleteSchedule,
   PreviewSchedule: events.previewSchedule,
   Locate: { ...reading, isUnlimited: true },
-  WatchMap: mapOperations.watch,
+  WatchMap: orderedMapOperations.watch,
   QueryDocuments: documentOperations.find,
   AggregateDocuments: documentOperations.aggregate,
   WatchDocuments: documentOperations.watch,
@@ -79,5 +79,5 @@ const transactionControlOperations = new Set(["begin", "rollback", "bucket.next"
 export function operationOfRpc(rpc: string, request?: unknown): RpcOperation {
   if (Object.hasOwn(rpcOperations, rpc)) return rpcOperations[rpc] as RpcOperation;
   const name = String(fieldOf(request, "operation"));
-  return operations.get(name) ?? (transactionControlOperations.has(name) ? reading : writing);
+  return operationsByName.get(name) ?? (transactionControlOperations.has(name) ? reading : writing);
 }

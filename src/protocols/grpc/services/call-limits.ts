@@ -6,8 +6,8 @@
 import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import type { Limits, RequestSender } from "../../../engine/limits/limits.ts";
-import { ConnectionSlot } from "../../../engine/limits/connection-slot.ts";
+import type { LimitEnforcer, RequestSender } from "../../../engine/limits/limits.ts";
+import { CountedConnection } from "../../../engine/limits/connection-slot.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 
@@ -19,7 +19,10 @@ const sizes = new WeakMap<object, number>();
 const byMetadata = new WeakMap<Metadata, CallLimits>();
 
 /** Wraps a service's decoders so that they record request sizes while limits are enabled. */
-export function withRequestSizes(service: ServiceDefinition, limits?: Limits): ServiceDefinition {
+export function withRequestSizes(
+  service: ServiceDefinition,
+  limits?: LimitEnforcer,
+): ServiceDefinition {
   const entries = Object.entries(service).map(([name, method]) => {
     const decode = method.requestDeserialize;
     const requestDeserialize = (bytes: Buffer): object => {
@@ -50,20 +53,20 @@ export interface AdmissionDetails {
 }
 
 export class CallLimits {
-  readonly #limits: Limits;
+  readonly #limits: LimitEnforcer;
   readonly #call: LimitedCall;
-  #slot: ConnectionSlot | undefined;
+  #slot: CountedConnection | undefined;
   #hasBegun = false;
   #hasEnded = false;
 
   /** Returns whether a call to this method needs limit checks. */
-  static isNeeded(limits: Limits, method: string): boolean {
+  static isNeeded(limits: LimitEnforcer, method: string): boolean {
     // Always check request streams, because limits may be enabled while one is open.
     if (method === "PublishStream" || method === "Transact") return true;
     return limits.isOn && operationOfRpc(method).isUnlimited !== true;
   }
 
-  constructor(limits: Limits, metadata: Metadata, call: LimitedCall) {
+  constructor(limits: LimitEnforcer, metadata: Metadata, call: LimitedCall) {
     this.#limits = limits;
     this.#call = call;
     if (selfAdmittingRpcs.test(call.method)) byMetadata.set(metadata, this);
@@ -93,7 +96,7 @@ export class CallLimits {
       key,
       namespaces: namespace === undefined ? [] : [namespace],
       amounts: { requests: call.method === "PublishEach" ? events : 1, bytes, events },
-      slot: (this.#slot ??= new ConnectionSlot(call.remoteAddress)),
+      slot: (this.#slot ??= new CountedConnection(call.remoteAddress)),
       batch,
     });
   }

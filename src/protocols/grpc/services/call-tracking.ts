@@ -13,13 +13,13 @@ import {
   verifyHeader,
 } from "../../../engine/auth/request-auth.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
-import { Access } from "../../../engine/auth/access.ts";
+import { UserPermissions } from "../../../engine/auth/access.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { consumerAccessRequests } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { hasLostPermission, keepsAllPermissions } from "../../../engine/auth/lost-permissions.ts";
 import type { UserChange, Users } from "../../../engine/auth/users.ts";
-import type { Limits } from "../../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { abortIfPermissionsLost } from "../../clients.ts";
@@ -46,7 +46,7 @@ export interface CallTrackingOptions {
   /** The users and their permissions. If omitted, every client has all permissions. */
   readonly users?: Users | undefined;
   /** The rate limits and quotas. If omitted, nothing is limited. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: LimitEnforcer | undefined;
   /** Called when a call has ended. */
   readonly onCall?: ((observation: CallObservation) => void) | undefined;
 }
@@ -220,7 +220,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
    */
   #mustRestart(change: UserChange): boolean {
     if (/^Watch(?:Map|Documents)$/.test(this.#method)) return !keepsAllPermissions(change);
-    return this.#method === "PublishStream" && new Access(change.before).isUnrestricted;
+    return this.#method === "PublishStream" && new UserPermissions(change.before).isUnrestricted;
   }
 
   get #authorization(): string | undefined {

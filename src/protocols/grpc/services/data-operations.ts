@@ -16,18 +16,18 @@ import type { NamespacesApi } from "../../../engine/keys/namespaces-api.ts";
 import type { ZMapApi } from "../../../engine/keys/zmap-api.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import type { Namespace } from "../../../engine/library/database-api.ts";
-import { argumentsError } from "../../../engine/operations/check-calls.ts";
+import { findArgumentError } from "../../../engine/operations/check-calls.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { plainEventOperations } from "../../../engine/operations/event-operations.ts";
+import { plainDataEventOperations } from "../../../engine/operations/event-operations.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import type { OperationCaller } from "../../../engine/operations/authorize.ts";
-import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
+import { withEventPermissionChecks } from "../../../engine/operations/guarded-events.ts";
 import {
   keyOperations,
-  mapScopeOperations,
+  orderedMapScopeOperations,
   namespaceOperations,
 } from "../../../engine/operations/key-operations.ts";
-import { auditedEvents } from "../../../engine/operations/audited-events.ts";
+import { withEventAuditing } from "../../../engine/operations/audited-events.ts";
 import { flattenOperations, methodInvoker } from "../../../engine/operations/operation.ts";
 import type {
   OperationArguments,
@@ -92,8 +92,8 @@ const eventsOf = ({ database, account, namespace }: DataCallContext): EventsApi 
   const changes = database.users?.changes;
   if (account === undefined || changes === undefined) return events;
   // Lists are limited to the topics that the user may read.
-  const shown = guardedEvents(events, { account, namespace });
-  return auditedEvents(shown, { changes, actor: account, namespace });
+  const shown = withEventPermissionChecks(events, { account, namespace });
+  return withEventAuditing(shown, { changes, actor: account, namespace });
 };
 
 /** The operations that need server-side logic besides calling the embedded API's function. */
@@ -140,7 +140,7 @@ function dataOperationsFrom(
     const call = methodInvoker(member);
     const run: DataOperation["run"] = async (caller, args) => {
       authorizeOperation(caller, operation, args);
-      const refusal = argumentsError(operation, args, { name, itemsMax: caller.itemsMax });
+      const refusal = findArgumentError(operation, args, { name, itemsMax: caller.itemsMax });
       if (refusal !== undefined) throw refusal;
       return special[name]?.(caller, args) ?? call(apiOf(caller, operation, args), args);
     };
@@ -164,9 +164,9 @@ const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => 
 
 export const dataOperations: ReadonlyMap<string, DataOperation> = new Map([
   ...dataOperationsFrom("keys", keyOperations, keysOf),
-  ...dataOperationsFrom("zmap", mapScopeOperations, mapOf),
+  ...dataOperationsFrom("zmap", orderedMapScopeOperations, mapOf),
   ...dataOperationsFrom("namespaces", namespaceOperations, treeOf),
-  ...dataOperationsFrom("events", plainEventOperations, eventsOf),
+  ...dataOperationsFrom("events", plainDataEventOperations, eventsOf),
   ...bucketOperations,
 ]);
 

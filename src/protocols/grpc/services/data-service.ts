@@ -8,7 +8,7 @@ import type {
 import { CronosError } from "../../../base/errors.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
-import { mapOperations } from "../../../engine/operations/key-operations.ts";
+import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
@@ -82,9 +82,10 @@ function watchHandler(
     try {
       const account = authenticateCaller(engine, call);
       namespace = requestNamespace(call.request, account);
-      authorizeOperation({ account, namespace }, mapOperations.watch, [key]);
+      authorizeOperation({ account, namespace }, orderedMapOperations.watch, [key]);
       // Comparing with a known value reveals the value, so it requires read permission.
-      if (known !== null) authorizeOperation({ account, namespace }, mapOperations.get, [key]);
+      if (known !== null)
+        authorizeOperation({ account, namespace }, orderedMapOperations.get, [key]);
     } catch (thrown) {
       callback(toGrpcStatus(thrown));
       return;

@@ -5,7 +5,7 @@ import type { Users } from "../../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
-import type { Limits } from "../../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
@@ -25,7 +25,7 @@ export interface GrpcEngine extends ItemLimit {
   /** The users and their permissions. If omitted, every client has all permissions. */
   readonly users?: Users;
   /** The rate limits and quotas. If omitted, nothing is limited. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: LimitEnforcer | undefined;
   /** Returns the events of a namespace. If omitted, only the "global" namespace exists. */
   eventsOf?(namespace: string): EventsApi & EncodedEventsApi;
   /** The administration API. If omitted, the rpcs about the log are unimplemented. */

@@ -6,8 +6,11 @@ import type { handleUnaryCall } from "@grpc/grpc-js";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { LOCATE_TARGETS_MAX, locateTargetKinds } from "../../../engine/parts/shard-locations.ts";
-import type { LocateTarget } from "../../../engine/parts/shard-locations.ts";
+import {
+  SHARD_LOOKUP_TARGETS_MAX,
+  shardLookupTargetKinds,
+} from "../../../engine/parts/shard-locations.ts";
+import type { ShardLookupTarget } from "../../../engine/parts/shard-locations.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
@@ -21,11 +24,11 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
   return (call, callback) => {
     const serve = unaryHandler(async ({ arguments: args }: DataRequest) => {
       const account = authenticateCaller(engine, call);
-      if (args.length > LOCATE_TARGETS_MAX) {
+      if (args.length > SHARD_LOOKUP_TARGETS_MAX) {
         throw invalidArgument(
           "Number of Locate arguments",
           args.length,
-          `at most ${LOCATE_TARGETS_MAX}`,
+          `at most ${SHARD_LOOKUP_TARGETS_MAX}`,
         );
       }
       const wanted = args.map((each) => allowed(each, account));
@@ -41,9 +44,9 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
 function allowed(
   { list }: DataValueMessage,
   account: Account | undefined,
-): LocateTarget | undefined {
+): ShardLookupTarget | undefined {
   const given = new DataArguments("Locate", list?.values.map((each) => decodeData(each)) ?? []);
-  const kind = given.word(0, locateTargetKinds);
+  const kind = given.word(0, shardLookupTargetKinds);
   const name = given.text(2);
   const namespace = requestNamespace({ namespace: given.text(1) }, account);
   const access = account?.access;

@@ -10,9 +10,9 @@ import type {
 } from "@grpc/grpc-js";
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import { authenticateHeader, requireAccess } from "../../../engine/auth/request-auth.ts";
-import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
+import { withEventPermissionChecks } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
-import { auditedEvents } from "../../../engine/operations/audited-events.ts";
+import { withEventAuditing } from "../../../engine/operations/audited-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
@@ -64,7 +64,9 @@ export function dispatchByNamespace(
       const parts = partsFor(engine, namespace, isFree ? undefined : account);
       const changes = isNoted ? engine.users?.changes : undefined;
       const noting = account && changes && { changes, actor: account, namespace };
-      handlers = make(noting ? { ...parts, events: auditedEvents(parts.events, noting) } : parts);
+      handlers = make(
+        noting ? { ...parts, events: withEventAuditing(parts.events, noting) } : parts,
+      );
       if (kept.size >= CACHED_HANDLERS_MAX) kept.clear();
       kept.set(key, handlers);
       owners.set(key, isFree ? undefined : account);
@@ -102,8 +104,8 @@ function partsFor(engine: GrpcEngine, namespace: string, account: Account | unde
   if (account === undefined) return { events, encoded, ...admin };
   const whose = { account, namespace };
   return {
-    events: guardedEvents(events, whose),
-    encoded: guardedEvents(encoded, whose),
+    events: withEventPermissionChecks(events, whose),
+    encoded: withEventPermissionChecks(encoded, whose),
     ...(engine.admin === undefined ? {} : { admin: guardedAdmin(engine.admin, account) }),
   };
 }

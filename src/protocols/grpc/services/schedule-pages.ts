@@ -4,7 +4,7 @@
  * one response.
  */
 import type { Schedule } from "../../../engine/events/events-api.ts";
-import { pageLimit, throwInvalidPageToken } from "../../../engine/common/page.ts";
+import { resolvePageLimit, throwInvalidPageToken } from "../../../engine/common/page.ts";
 import { PageByteBudget, eventResponseBytes } from "../../../models/events/topics/page-size.ts";
 import { scheduleMessage } from "../messages/convert-messages.ts";
 import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/messages.ts";
@@ -29,7 +29,7 @@ export function schedulePage(
     .filter((each) => each.place > after)
     .toSorted((a, b) => (a.place < b.place ? -1 : 1));
   const room = new PageByteBudget();
-  const most = pageLimit(limit === 0 ? undefined : limit);
+  const most = resolvePageLimit(limit === 0 ? undefined : limit);
   const over = rest.findIndex(({ schedule }, index) => {
     return index === most || !room.take(scheduleBytes(schedule));
   });

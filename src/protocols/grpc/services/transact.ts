@@ -10,7 +10,10 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
-import { beginRequest, beginExclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
+import {
+  beginAccessRequest,
+  beginExclusiveAccessRequest,
+} from "../../../engine/auth/exclusive-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
@@ -140,8 +143,8 @@ async function run(
     case "begin":
       if (values.length > 0) args.word(0, ["exclusive"]);
       if (account !== undefined) {
-        requireAccess(account, beginRequest);
-        if (values.length > 0) requireAccess(account, beginExclusiveRequest);
+        requireAccess(account, beginAccessRequest);
+        if (values.length > 0) requireAccess(account, beginExclusiveAccessRequest);
       }
       cursors.close();
       return conversation.begin(values.length > 0);
@@ -155,7 +158,7 @@ async function run(
       return conversation.commit(token);
     }
     case "series.write":
-      if (account !== undefined) requireAccess(account, beginRequest);
+      if (account !== undefined) requireAccess(account, beginAccessRequest);
       return writeSeries(engine, { call, conversation, args });
     default:
   }

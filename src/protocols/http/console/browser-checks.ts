@@ -14,8 +14,8 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../../base/errors.ts";
 import { abbreviate } from "../../../base/invalid-argument.ts";
 import { accountForHeader } from "../../../engine/auth/request-auth.ts";
-import { loginHeader } from "../../../engine/auth/login-header.ts";
-import type { Login } from "../../../engine/auth/logins.ts";
+import { encodeLoginHeader } from "../../../engine/auth/login-header.ts";
+import type { LoginSession } from "../../../engine/auth/logins.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -44,7 +44,7 @@ export const readOnlyHeader = "cronos-read-only";
 
 export interface BrowserContext {
   readonly site: RequestSite;
-  readonly login: Login | undefined;
+  readonly login: LoginSession | undefined;
   /** The reason why the request may not write, or undefined if it may. */
   readonly readOnly: string | undefined;
   /** Whether this is a cross-site request for time series that no password protects. */
@@ -112,7 +112,7 @@ async function receive(arrival: IncomingRequest, parts: BrowserCheckParts): Prom
   });
   if (isStranger) throw crossSiteError(headers);
   if (login === undefined) return;
-  headers.authorization = loginHeader(login.token);
+  headers.authorization = encodeLoginHeader(login.token);
   abortWhenSessionEnds(login, reply, parts);
 }
 
@@ -120,7 +120,10 @@ async function receive(arrival: IncomingRequest, parts: BrowserCheckParts): Prom
  * Determines the request's site from the origin recorded at login, which stays correct when a proxy
  * rewrites Host.
  */
-function siteOfSession({ request: { headers }, site }: IncomingRequest, login: Login): RequestSite {
+function siteOfSession(
+  { request: { headers }, site }: IncomingRequest,
+  login: LoginSession,
+): RequestSite {
   const { origin, referer } = headers;
   if (headers["sec-fetch-site"] !== undefined) return site;
   if (origin === undefined) {
@@ -155,7 +158,7 @@ export function isConsoleReadOnly(
 async function findLogin(
   headers: IncomingHttpHeaders,
   { users, leader, clock }: BrowserCheckParts,
-): Promise<Login | undefined> {
+): Promise<LoginSession | undefined> {
   // Authorization takes precedence over the cookie, except for the console, where the header may
   // hold credentials that the browser cached or that are meant for a proxy.
   if (headers.authorization !== undefined && !isFromConsole(headers)) return undefined;
@@ -177,7 +180,7 @@ async function findLogin(
 
 /** Aborts a streaming response when its session ends. */
 function abortWhenSessionEnds(
-  { token }: Login,
+  { token }: LoginSession,
   { raw }: FastifyReply,
   { users, clock }: BrowserCheckParts,
 ): void {

@@ -4,12 +4,12 @@
  * for a real call. The tests in test/rights compare the result with real responses.
  */
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
-import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
 import { bindingAccessRequests } from "../../../engine/operations/binding-permissions.ts";
 import { samplePermittedNames } from "../../../engine/auth/example-names.ts";
 import {
-  statisticsRequest,
-  serverStatisticsRequest,
+  statisticsAccessRequest,
+  serverStatisticsAccessRequest,
 } from "../../../engine/auth/statistics-request.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
@@ -19,7 +19,10 @@ import {
   topicAccessRequests,
 } from "../../../engine/operations/guarded-events.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
-import { deleteKeysRequest, listKeysRequest } from "../../../engine/operations/key-requests.ts";
+import {
+  deleteKeysAccessRequest,
+  listKeysAccessRequest,
+} from "../../../engine/operations/key-requests.ts";
 import type { Operation } from "../../../engine/operations/operation.ts";
 import { maySeePayloads } from "../../../engine/operations/payload-permissions.ts";
 import type { Account } from "../../../engine/auth/users.ts";
@@ -63,8 +66,9 @@ const any =
 const admin =
   (command: string): Requirement =>
   ({ allows }) =>
-    allows(adminRequest(command));
-const statistics: Requirement = ({ allows, namespace }) => allows(statisticsRequest(namespace));
+    allows(adminAccessRequest(command));
+const statistics: Requirement = ({ allows, namespace }) =>
+  allows(statisticsAccessRequest(namespace));
 const consuming: Requirement = ({ allows, name, namespace }) => {
   return allows(...consumerAccessRequests(name, namespace));
 };
@@ -114,9 +118,9 @@ function onWorkflow(action: WorkflowAction): Requirement {
   };
 }
 
-const listing: Requirement = ({ allows, namespace }) => allows(listKeysRequest(namespace));
+const listing: Requirement = ({ allows, namespace }) => allows(listKeysAccessRequest(namespace));
 const deleting: Requirement = ({ allows, name, namespace }) =>
-  allows(deleteKeysRequest(name, namespace));
+  allows(deleteKeysAccessRequest(name, namespace));
 
 const tasks = [
   ...Object.entries(operationOfTaskAction).map(([action, operation]) => {
@@ -166,7 +170,7 @@ const table: readonly (readonly [names: string, need: Requirement])[] = [
   ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
   ["setReplicas", admin("failover")],
   ["getBackup", admin("bgsave")],
-  ["getServer getShards", ({ allows }) => allows(serverStatisticsRequest())],
+  ["getServer getShards", ({ allows }) => allows(serverStatisticsAccessRequest())],
   ["reloadSettings putLimits deleteLimits", admin("config|set")],
   ["listLimits", ({ allows }) => allows()],
 ];

@@ -6,7 +6,7 @@
 import type { Readable } from "node:stream";
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
-import type { Limits } from "../../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
@@ -34,7 +34,7 @@ export interface InfluxBackend extends DroppedSampleListener {
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: Pick<RequestTracker, "count" | "watch">;
   /** The limits of users and API keys. If omitted, requests are not limited. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: LimitEnforcer | undefined;
   /** The service for streaming queries, and the clock for their timers. */
   readonly streams?: { readonly open: SeriesStreams["open"]; readonly clock: Clock };
 }

@@ -4,7 +4,7 @@ import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import {
   bindingAccessRequests,
-  bindingUser,
+  bindingRunAsUser,
 } from "../../../engine/operations/binding-permissions.ts";
 import type {
   BindingInfo,
@@ -101,7 +101,7 @@ const putBinding = route({
     const place = documentsOf(backend);
     const bindings = bindingsOf(backend);
     const fields = RequestFields.fromBody(body, Object.keys(bodyFields));
-    const request = { ...requestIn(fields), name, user: bindingUser(place.caller.account) };
+    const request = { ...requestIn(fields), name, user: bindingRunAsUser(place.caller.account) };
     const { namespace } = place.caller;
     const places = {
       topic: { namespace, name: request.topic ?? request.pattern ?? "" },

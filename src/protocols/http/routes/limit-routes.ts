@@ -3,23 +3,23 @@
  * cannot lock themselves out.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import {
-  subjectKindNames,
+  limitSubjectKindNames,
   limitDefinitions,
   limitNames,
 } from "../../../engine/limits/limit-names.ts";
 import type { LimitName } from "../../../engine/limits/limit-names.ts";
 import { visibleLimits } from "../../../engine/operations/visible-limits.ts";
-import type { Limits } from "../../../engine/limits/limits.ts";
+import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponse, limitsPath, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { OptionalSchema } from "../schema.ts";
 
 const subjectFields = {
-  kind: oneOf(subjectKindNames),
+  kind: oneOf(limitSubjectKindNames),
   name: string({ description: "For an API key: DATABASE/KEY", minLength: 1 }),
 };
 
@@ -82,8 +82,9 @@ const deleteLimits = route({
 
 export const limitRoutes = routeGroup("Limits", { listLimits, putLimits, deleteLimits });
 
-function changeable({ limits, sender }: HttpBackend): Limits {
-  if (sender?.account !== undefined) requireAccess(sender.account, adminRequest("config|set"));
+function changeable({ limits, sender }: HttpBackend): LimitEnforcer {
+  if (sender?.account !== undefined)
+    requireAccess(sender.account, adminAccessRequest("config|set"));
   if (limits !== undefined) return limits;
   throw new CronosError("NOT_FOUND", "This server has no limits");
 }

@@ -1,5 +1,5 @@
 /** The routes that publish a single event or a batch. */
-import { forEachInSlices } from "../../../engine/common/in-slices.ts";
+import { forEachInTimeSlices } from "../../../engine/common/in-slices.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
@@ -125,7 +125,7 @@ const publishEvents = route({
     const { events: batch, ...given } = body;
     admitEvents(backend, batch.length);
     const inputs = new BatchInputs({ topic, now: clock.now(), check: checkOf(EventBody) });
-    await forEachInSlices(batch, (event) => inputs.add(event), clock);
+    await forEachInTimeSlices(batch, (event) => inputs.add(event), clock);
     const options = { allowDuplicate: false, replace: false, ...given };
     return ok(inputs.receipt(await events.publishBatch(inputs.valid, options)));
   },

@@ -1,7 +1,7 @@
 /** The routes for recurring schedules, which publish events according to a cron expression. */
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import type { Schedule, ScheduleInput } from "../../../engine/events/events-api.ts";
-import { RUN_SCHEDULES_MAX } from "../../../engine/monitor/schedule-lists.ts";
+import { SCHEDULES_PER_RUNS_PAGE_MAX } from "../../../engine/monitor/schedule-lists.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
 import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
@@ -119,7 +119,7 @@ const listScheduleRuns = route({
     search,
     limit: optional(
       integer({
-        description: `Maximum number of schedules; at most ${RUN_SCHEDULES_MAX} are returned`,
+        description: `Maximum number of schedules; at most ${SCHEDULES_PER_RUNS_PAGE_MAX} are returned`,
       }),
     ),
     after: optional(afterToken),

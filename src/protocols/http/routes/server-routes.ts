@@ -1,8 +1,8 @@
 /** The administrator routes that report this node's status and reload its settings. */
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
-import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { serverStatisticsRequest } from "../../../engine/auth/statistics-request.ts";
+import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
+import { serverStatisticsAccessRequest } from "../../../engine/auth/statistics-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponse, ok, route, routeGroup } from "../route.ts";
@@ -16,7 +16,7 @@ const getServer = route({
   summary: "This node: version, addresses, disk, memory, connections and settings",
   responses: { 200: jsonResponse("The node that was asked", ServerStatus) },
   async handle(_request, backend) {
-    return ok(await controlFor(serverStatisticsRequest(), backend).status());
+    return ok(await controlFor(serverStatisticsAccessRequest(), backend).status());
   },
 });
 
@@ -27,7 +27,7 @@ const reloadSettings = route({
   summary: "Read the configuration file and the TLS files of this node again",
   responses: { 200: jsonResponse("What has changed, and what has not", ReloadResult) },
   async handle(_request, backend) {
-    return ok(controlFor(adminRequest("config|set"), backend).reload());
+    return ok(controlFor(adminAccessRequest("config|set"), backend).reload());
   },
 });
 

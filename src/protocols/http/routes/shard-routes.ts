@@ -2,8 +2,8 @@
 import { CronosError } from "../../../base/errors.ts";
 import { REPLICAS_MAX, REPLICAS_MIN } from "../../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
-import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { serverStatisticsRequest } from "../../../engine/auth/statistics-request.ts";
+import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
+import { serverStatisticsAccessRequest } from "../../../engine/auth/statistics-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
 import type { BucketMoveRequest } from "../../../sharding/documents/sharded-documents.ts";
@@ -58,7 +58,8 @@ const getShards = route({
   summary: "The shards: their slots, sizes and leaders",
   responses: { 200: jsonResponse("`shards` is empty if the server runs as one process", Shards) },
   async handle(_request, { caller, shards }) {
-    if (caller?.account !== undefined) requireAccess(caller.account, serverStatisticsRequest());
+    if (caller?.account !== undefined)
+      requireAccess(caller.account, serverStatisticsAccessRequest());
     return ok((await shards?.status()) ?? { isMoving: false, drainedNodes: [], shards: [] });
   },
 });
@@ -191,7 +192,7 @@ async function change(
   { caller, shards }: HttpBackend,
   wanted: () => ShardPlanChange | TopicMoveRequest | BucketMoveRequest,
 ): Promise<RouteResult> {
-  if (caller?.account !== undefined) requireAccess(caller.account, adminRequest("failover"));
+  if (caller?.account !== undefined) requireAccess(caller.account, adminAccessRequest("failover"));
   if (shards === undefined) {
     const way = "start it, and each node of a cluster, with --processes 2 or more";
     throw new CronosError("NOT_FOUND", `The server runs as one process with one shard: ${way}`);

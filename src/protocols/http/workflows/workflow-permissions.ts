@@ -4,8 +4,8 @@
  */
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { ruleSetsOf } from "../../../engine/auth/access.ts";
-import type { Access } from "../../../engine/auth/access.ts";
-import { exampleMatching } from "../../../engine/auth/example-names.ts";
+import type { UserPermissions } from "../../../engine/auth/access.ts";
+import { sampleNameForPattern } from "../../../engine/auth/example-names.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { WORKFLOW_PREFIX } from "../../../jobs/workflows/run-record.ts";
@@ -42,11 +42,11 @@ export function workflowPermissions(
 }
 
 /** Topics to try in order to learn whether a user may act on any workflow. */
-export function exampleWorkflowTopics({ state }: Access): readonly string[] {
+export function exampleWorkflowTopics({ state }: UserPermissions): readonly string[] {
   const patterns = ruleSetsOf(state).flatMap(({ keys }) => keys.map(({ pattern }) => pattern));
   const names = patterns
     .map((pattern) =>
-      exampleMatching(pattern.startsWith("*") ? WORKFLOW_PREFIX + pattern : pattern),
+      sampleNameForPattern(pattern.startsWith("*") ? WORKFLOW_PREFIX + pattern : pattern),
     )
     .filter((name) => name.startsWith(WORKFLOW_PREFIX))
     .slice(0, EXAMPLES_MAX);

@@ -3,7 +3,7 @@ import { bsonTypes, documentOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { forEachInSlices } from "../../../engine/common/in-slices.ts";
+import { forEachInTimeSlices } from "../../../engine/common/in-slices.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compareNowOrInSteps } from "../../../mql/compare-large.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
@@ -146,7 +146,7 @@ function runSteps<T>(steps: Generator<undefined, T>, clock: Clock): MaybePromise
   function* rest(): Iterable<undefined> {
     result = yield* steps;
   }
-  return forEachInSlices(rest(), () => {}, clock).then(() => result);
+  return forEachInTimeSlices(rest(), () => {}, clock).then(() => result);
 }
 
 export const readCommands: CommandDefinitions = { find, count, distinct };

@@ -5,12 +5,12 @@
  */
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { AccessState } from "../../../engine/auth/access.ts";
+import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { newUserState } from "../../../engine/auth/access.ts";
-import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { isSameRole } from "../../../engine/auth/roles.ts";
-import { suppliedPassword } from "../../../engine/auth/rules.ts";
+import { toSuppliedPassword } from "../../../engine/auth/rules.ts";
 import type { SuppliedPassword } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -48,10 +48,14 @@ function passwordIn({ args }: CommandCall): SuppliedPassword | undefined {
     const text = "Field 'digestPassword' must be true: the server needs the password";
     throw mqlError("BadValue", text);
   }
-  return password === undefined ? undefined : suppliedPassword(toBinaryString(password));
+  return password === undefined ? undefined : toSuppliedPassword(toBinaryString(password));
 }
 
-function changed(call: CommandCall, before: AccessState, password?: SuppliedPassword): AccessState {
+function changed(
+  call: CommandCall,
+  before: StoredUserState,
+  password?: SuppliedPassword,
+): StoredUserState {
   const { args } = call;
   const given = args.array("roles");
   const roles = given && parseRoles(given, args.database);
@@ -72,7 +76,7 @@ async function createUser(call: CommandCall): Promise<BsonDocument> {
     const text = "Must provide a 'pwd' field for all user documents, except those with '$external'";
     throw mqlError("BadValue", `${text} as the user's source db`);
   }
-  const make = (before: AccessState | undefined): AccessState => {
+  const make = (before: StoredUserState | undefined): StoredUserState => {
     if (before === undefined) return { ...changed(call, newUserState, password), isOn: true };
     throw mqlError(51003, `User "${name}@${args.database}" already exists`);
   };
@@ -84,7 +88,7 @@ async function createUser(call: CommandCall): Promise<BsonDocument> {
 async function updateUser(call: CommandCall): Promise<BsonDocument> {
   const name = nameIn(call);
   const password = passwordIn(call);
-  const change = (before: AccessState | undefined): AccessState => {
+  const change = (before: StoredUserState | undefined): StoredUserState => {
     if (before === undefined) throw noUser(call);
     checkMayManageUser(call, before, "acl|setuser");
     return changed(call, before, password);
@@ -103,7 +107,7 @@ async function changeRoles(call: CommandCall, isGrant: boolean): Promise<BsonDoc
   if (given.length === 0) {
     throw mqlError("BadValue", `${args.name} command requires a non-empty "roles" array`);
   }
-  const change = (before: AccessState | undefined): AccessState => {
+  const change = (before: StoredUserState | undefined): StoredUserState => {
     requireUserAdminOf(call, given);
     if (before === undefined) throw noUser(call);
     const kept = rolesOf(before).filter((role) => !given.some((each) => isSameRole(each, role)));
@@ -147,9 +151,9 @@ async function dropAllUsersFromDatabase(call: CommandCall): Promise<BsonDocument
   return documentOf({ n });
 }
 
-function mayRun(call: CommandCall, user: AccessState, command: string): boolean {
+function mayRun(call: CommandCall, user: StoredUserState, command: string): boolean {
   const { access } = call.client.account;
-  return access.denial(adminRequest(command)) === undefined || isManagedByCaller(call, user);
+  return access.denial(adminAccessRequest(command)) === undefined || isManagedByCaller(call, user);
 }
 
 function audit({ client }: CommandCall, operation: string, detail: string): Promise<void> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Account } from "../../../engine/auth/users.ts";
-import { Access, unrestrictedUserState } from "../../../engine/auth/access.ts";
+import { UserPermissions, unrestrictedUserState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
@@ -10,7 +10,7 @@ import { QueryBatchSource, ArrayBatchSource } from "./batch-source.ts";
 import { CURSOR_IDLE_MS, Cursors } from "./cursors.ts";
 
 const accountOf = (name: string): Account => {
-  return { name, access: new Access(unrestrictedUserState), refused: () => {} };
+  return { name, access: new UserPermissions(unrestrictedUserState), refused: () => {} };
 };
 const ann = accountOf("ann");
 const bob = accountOf("bob");

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { bson, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import { unrestrictedUserState, newUserState } from "../../../engine/auth/access.ts";
-import type { AccessState } from "../../../engine/auth/access.ts";
+import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { describeRole, parseRoles, rolesOf, withOnlyRoles } from "./roles.ts";
 
 const userWith = (roles: BsonArray) => withOnlyRoles(newUserState, parseRoles(roles, "shop"));
-const listed = (state: AccessState) => rolesOf(state).map(describeRole);
+const listed = (state: StoredUserState) => rolesOf(state).map(describeRole);
 
 const role = (name: string, db: string) => bson({ role: name, db });
 

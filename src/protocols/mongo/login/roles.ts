@@ -5,7 +5,7 @@
  */
 import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { AccessState } from "../../../engine/auth/access.ts";
+import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { unrestrictedUserState, withoutSelectors, withRoles } from "../../../engine/auth/access.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import {
@@ -34,7 +34,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
 /** Roles that can be granted through any database, but always belong to "admin". */
 const anywhere: ReadonlySet<string> = new Set(["root", "readAnyDatabase", "readWriteAnyDatabase"]);
 
-type AclRules = Pick<AccessState, "commands" | "keys" | "channels" | "namespaces">;
+type AclRules = Pick<StoredUserState, "commands" | "keys" | "channels" | "namespaces">;
 
 /** Parses a role without checking that it exists. A plain name refers to `database`. */
 export function parseRole(value: BsonValue, database: string): Role {
@@ -61,7 +61,7 @@ export function parseRoles(values: BsonArray, database: string): readonly Role[]
 }
 
 /** Returns the user's state with all of its rules replaced by `roles`. */
-export function withOnlyRoles(state: AccessState, roles: readonly Role[]): AccessState {
+export function withOnlyRoles(state: StoredUserState, roles: readonly Role[]): StoredUserState {
   const ruled = withRoles({ ...withoutSelectors(state), ...aclRulesFor(roles) }, []);
   return withNamed(ruled, roles);
 }
@@ -70,7 +70,7 @@ export function withOnlyRoles(state: AccessState, roles: readonly Role[]): Acces
  * Returns the user's state with new roles. ACL rules that represent no role are kept, unless root
  * replaces them.
  */
-export function withChangedRoles(state: AccessState, roles: readonly Role[]): AccessState {
+export function withChangedRoles(state: StoredUserState, roles: readonly Role[]): StoredUserState {
   const isRoot = roles.some(({ name }) => name === "root");
   const wasRoot = rolesFromAclRules(state).some(({ name }) => name === "root");
   if (isRoot && wasRoot) return withNamed(state, roles);
@@ -78,7 +78,7 @@ export function withChangedRoles(state: AccessState, roles: readonly Role[]): Ac
 }
 
 /** Stores by name the roles that the user's ACL rules do not already represent. */
-function withNamed(state: AccessState, roles: readonly Role[]): AccessState {
+function withNamed(state: StoredUserState, roles: readonly Role[]): StoredUserState {
   if (roles.length > ROLES_MAX) {
     throw mqlError("BadValue", `A user may have ${ROLES_MAX} roles: got ${roles.length}`);
   }
@@ -107,17 +107,17 @@ function pattern(name: string): string {
 }
 
 /** Returns a user's roles. ACL rules count as a role only if they match it exactly. */
-export function rolesOf(state: AccessState): readonly Role[] {
+export function rolesOf(state: StoredUserState): readonly Role[] {
   return [...rolesFromAclRules(state), ...(state.roles ?? [])];
 }
 
 /** Returns whether rolesOf() describes everything that the user's ACL rules allow. */
-export function hasOnlyRoles(state: AccessState): boolean {
+export function hasOnlyRoles(state: StoredUserState): boolean {
   const hasNoRules = state.commands.join(" ") === "-@all" && (state.selectors ?? []).length === 0;
   return hasNoRules || rolesFromAclRules(state).length > 0;
 }
 
-function rolesFromAclRules(state: AccessState): readonly Role[] {
+function rolesFromAclRules(state: StoredUserState): readonly Role[] {
   if (!state.keys.some((keys) => keys.pattern === "*" && keys.read && keys.write)) return [];
   const isEverywhere = state.namespaces.includes("*");
   const own = state.commands.join(" ");

@@ -3,8 +3,8 @@
  * only grant and revoke roles in its own databases, and only change users who have no permissions
  * elsewhere.
  */
-import type { AccessState } from "../../../engine/auth/access.ts";
-import { usersRule } from "../../../engine/auth/roles.ts";
+import type { StoredUserState } from "../../../engine/auth/access.ts";
+import { userManagementRule } from "../../../engine/auth/roles.ts";
 import type { Role } from "../../../engine/auth/roles.ts";
 import { checkAccess, serverOperation, withAccessDetails } from "../access.ts";
 import type { CommandCall, OperationsOfCall } from "../command.ts";
@@ -21,7 +21,9 @@ function administers({ client }: CommandCall, database: string): boolean {
  */
 export function userAdminOperation(command: string): OperationsOfCall {
   return (call) =>
-    serverOperation(command)(call).map((each) => withAccessDetails(each, { rules: [usersRule] }));
+    serverOperation(command)(call).map((each) =>
+      withAccessDetails(each, { rules: [userManagementRule] }),
+    );
 }
 
 /** Throws Unauthorized unless the caller administers the users of all of these databases. */
@@ -34,14 +36,18 @@ export function requireUserAdminOf(
 }
 
 /** Returns whether all permissions of a user are roles in databases that the caller administers. */
-export function isManagedByCaller(call: CommandCall, state: AccessState): boolean {
+export function isManagedByCaller(call: CommandCall, state: StoredUserState): boolean {
   const roles = rolesOf(state);
   const isPlain = hasOnlyRoles(state) && state.series === undefined && state.channels.length === 0;
   return isPlain && roles.length > 0 && roles.every(({ database }) => administers(call, database));
 }
 
 /** Throws Unauthorized unless the caller may run `command` on this user. */
-export function checkMayManageUser(call: CommandCall, state: AccessState, command: string): void {
+export function checkMayManageUser(
+  call: CommandCall,
+  state: StoredUserState,
+  command: string,
+): void {
   if (!isManagedByCaller(call, state))
     checkAccess(call, call.args.name, serverOperation(command)(call));
 }

@@ -4,8 +4,8 @@
  */
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { isNoOpRule } from "../../../engine/auth/absent-commands.ts";
-import type { Denial } from "../../../engine/auth/access-request.ts";
-import { beginExclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
+import type { AccessDenial } from "../../../engine/auth/access-request.ts";
+import { beginExclusiveAccessRequest } from "../../../engine/auth/exclusive-request.ts";
 import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
 import { firstDenial } from "../../../engine/operations/authorize.ts";
 import type { AclRules } from "../../../engine/auth/rule-set.ts";
@@ -154,7 +154,7 @@ function ruleNames(table: CommandLookup): AclCommandCatalog {
  * empty if the name is unknown.
  */
 function categoriesNamed(name: string, table: CommandLookup): readonly (readonly string[])[] {
-  if (name === beginExclusiveRequest.command) return [beginExclusiveRequest.categories];
+  if (name === beginExclusiveAccessRequest.command) return [beginExclusiveAccessRequest.categories];
   const operation = eventOperationsByAclName.get(name);
   if (operation !== undefined) return [operation.rule.categories];
   const [command = "", subcommand, more] = name.split("|");
@@ -262,7 +262,7 @@ function dryDenial(
   { server, session }: RespClient,
   account: Account,
   words: readonly Buffer[],
-): Denial | undefined {
+): AccessDenial | undefined {
   const name = keyAt(words, 0);
   const args = words.slice(1);
   const operation = eventOperationsByAclName.get(name.toLowerCase());
@@ -279,7 +279,7 @@ function dryDenial(
   return findCommandDenial(account, { spec, args, session, events: server.engine.encoded });
 }
 
-function dryRefusal({ reason, object }: Denial): string {
+function dryRefusal({ reason, object }: AccessDenial): string {
   const what =
     reason === "command" ? `run the '${object}' command` : `access the '${object}' ${reason}`;
   return `This user has no permissions to ${what}`;

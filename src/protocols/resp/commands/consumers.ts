@@ -21,7 +21,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
-import { settleDeliveryIn } from "../../../engine/library/event-change.ts";
+import { endDeliveryInTransaction } from "../../../engine/library/event-change.ts";
 import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
@@ -193,7 +193,7 @@ function settle(
   // while the next commands of a pipeline run and share the same log record.
   session.write((tx) => {
     const events = client.server.engine.eventsIn(tx, globalNamespace.id);
-    for (const id of ids) settleDeliveryIn(events, id, wanted.outcome);
+    for (const id of ids) endDeliveryInTransaction(events, id, wanted.outcome);
   });
   return reply.integer(ids.size);
 }
@@ -225,7 +225,7 @@ function settleInTransaction(
   const count = session.writeAtCommit((tx) => {
     const events = server.engine.eventsIn(tx, globalNamespace.id);
     try {
-      for (const id of ids) settleDeliveryIn(events, id, outcome);
+      for (const id of ids) endDeliveryInTransaction(events, id, outcome);
     } catch (error) {
       throw new TransactionError(errorText(error));
     }

@@ -23,7 +23,7 @@ import {
 import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
 import { checkPublishOptions, hasReplaceOption } from "../../../engine/events/publish-options.ts";
-import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
+import { withEventPermissionChecks } from "../../../engine/operations/guarded-events.ts";
 import { eventsAuditEntry } from "../../../engine/operations/audit-texts.ts";
 import type { AuditedEventChange } from "../../../engine/operations/audit-texts.ts";
 import type {
@@ -294,7 +294,9 @@ async function settledEvents(client: RespClient): Promise<EventsApi> {
 function eventsOf({ server, session, account }: RespClient): EventsApi {
   const { name: namespace } = session.namespace;
   const events = server.engine.eventsOf(namespace);
-  return account.access.isUnrestricted ? events : guardedEvents(events, { account, namespace });
+  return account.access.isUnrestricted
+    ? events
+    : withEventPermissionChecks(events, { account, namespace });
 }
 
 /** Parses `AT ms` or `IN ms`, and returns the absolute time. */

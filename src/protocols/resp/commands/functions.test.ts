@@ -5,7 +5,7 @@ import { startLeaderAndFollower } from "../../../../test/support/following-serve
 import { LocalRespClient } from "../../../../test/support/local-resp-client.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
-import { engineSettings } from "../../../engine/common/settings.ts";
+import { resolveEngineSettings } from "../../../engine/common/settings.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 
 function library(body: string, top = ""): string {
@@ -58,7 +58,7 @@ test("changing libraries needs access to all data; FCALL has the permissions of 
 
 test("a library that exceeds a limit does not replace the stored one", async (t) => {
   const { engine, ask, load } = await start(t);
-  engine.changeSettings(engineSettings({ scriptStepsMax: 2e6 }));
+  engine.changeSettings(resolveEngineSettings({ scriptStepsMax: 2e6 }));
   await load(library("return 1"));
   const register = "local f = function() end redis.register_function";
   const excessive = [

@@ -1,7 +1,7 @@
 /** Implements FUNCTION, which manages Lua libraries. FCALL is in scripts.ts. */
 import { globMatches } from "../../../base/glob.ts";
 import { keyToBytes } from "../../../base/key.ts";
-import { dumpLibraries, sourcesInDump } from "../../../engine/scripts/function-dump.ts";
+import { dumpLibraries, librarySourcesInDump } from "../../../engine/scripts/function-dump.ts";
 import type { FunctionInfo } from "../../../engine/scripts/function-library.ts";
 import { deleteLibrary, flushLibraries } from "../../../engine/scripts/function-rows.ts";
 import type { RespClient } from "../command.ts";
@@ -119,7 +119,7 @@ function restore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
     const expected = "value should be either FLUSH, APPEND or REPLACE";
     throw new ReplyError(`ERR Wrong restore policy given, ${expected}.`);
   }
-  const sources = sourcesInDump(argumentAt(args, 0));
+  const sources = librarySourcesInDump(argumentAt(args, 0));
   client.server.engine.scripts.functions.load(client.session, sources, policy);
   reply.ok();
 }

@@ -10,8 +10,8 @@ import {
   setFieldIfAbsent,
   setFields,
 } from "../../../models/keys/hashes.ts";
-import type { Field } from "../../../models/keys/hashes.ts";
-import { incrementOfNaN } from "../../../models/keys/key-error.ts";
+import type { HashField } from "../../../models/keys/hashes.ts";
+import { nonFiniteValueMessage } from "../../../models/keys/key-error.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
 import { randomSample } from "../../../models/keys/members.ts";
 import type { RespClient } from "../command.ts";
@@ -193,7 +193,7 @@ function hmget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   for (const value of values) reply.bulkOrNull(value);
 }
 
-function allFields(session: KeySession, args: readonly Buffer[]): Field[] {
+function allFields(session: KeySession, args: readonly Buffer[]): HashField[] {
   return listFields(session.view(), session.keys(), { key: keyAt(args, 0) });
 }
 
@@ -233,7 +233,7 @@ function hincrby({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
 function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
   const by = parseLongDouble(argumentAt(args, 2));
-  if (by === "infinite") throw new ReplyError(incrementOfNaN);
+  if (by === "infinite") throw new ReplyError(nonFiniteValueMessage);
   const change = { key: keyAt(args, 0), name: keyAt(args, 1), by };
   reply.binary(session.write((tx) => incrementFieldFloat(tx, at, change)));
 }
@@ -245,8 +245,8 @@ function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: Rep
   const population = {
     size: fields.length,
     all: () => fields,
-    draw: () => fields[random.below(fields.length)] as Field,
-    memberOf: ([name]: Field) => name,
+    draw: () => fields[random.below(fields.length)] as HashField,
+    memberOf: ([name]: HashField) => name,
   };
   const chosen =
     fields.length === 0 ? [] : randomSample(population, checkedSampleCount(count), random);
@@ -255,7 +255,7 @@ function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: Rep
   else reply.binary(chosen[0][0]);
 }
 
-function writeFields(fields: readonly Field[], reply: ReplyWriter, withValues: boolean): void {
+function writeFields(fields: readonly HashField[], reply: ReplyWriter, withValues: boolean): void {
   const isPaired = withValues && reply.version === 3;
   reply.array(withValues && !isPaired ? 2 * fields.length : fields.length);
   for (const [name, value] of fields) {

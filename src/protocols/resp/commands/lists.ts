@@ -1,5 +1,5 @@
 /** Implements the list commands of Redis 7. The pop commands are in list-pops.ts. */
-import { noSuchKey } from "../../../models/keys/key-error.ts";
+import { noSuchKeyMessage } from "../../../models/keys/key-error.ts";
 import {
   findElements,
   getElement,
@@ -145,7 +145,7 @@ function lindex(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
 
 function lset(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const index = indexOf(client, args);
-  if (index === undefined) throw new ReplyError(noSuchKey);
+  if (index === undefined) throw new ReplyError(noSuchKeyMessage);
   const at = client.session.keys();
   const change = { key: keyAt(args, 0), index, value: argumentAt(args, 2) };
   client.session.write((tx) => setElement(tx, at, change));

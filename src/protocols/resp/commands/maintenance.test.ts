@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
-import { bytesOfKey } from "../../../models/keys/generic.ts";
+import { estimateKeyBytes } from "../../../models/keys/generic.ts";
 
 test("SAVE, BGSAVE and LASTSAVE report that acknowledged writes are on disk", async (t) => {
   const database = await respDatabase();
@@ -16,7 +16,7 @@ test("SAVE, BGSAVE and LASTSAVE report that acknowledged writes are on disk", as
   assert.ok(Math.abs(seconds * 1000 - Date.now()) < 60_000);
 });
 
-test("bytesOfKey: counts rows, and estimates those of a large hash", async (t) => {
+test("estimateKeyBytes: counts rows, and estimates those of a large hash", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const client = await database.connect();
@@ -25,7 +25,7 @@ test("bytesOfKey: counts rows, and estimates those of a large hash", async (t) =
   await client.check(["HSET", "h", ...fields.flat()], ":100\r\n");
   const session = database.engine.openSession();
   const size = (key: string, samples: number) => {
-    return bytesOfKey(session.view(), session.keys(), { key, samples });
+    return estimateKeyBytes(session.view(), session.keys(), { key, samples });
   };
   assert.equal(size("nothing", 5), undefined);
   assert.ok((size("k", 5) ?? 0) > 100);
@@ -34,7 +34,7 @@ test("bytesOfKey: counts rows, and estimates those of a large hash", async (t) =
   await client.check("MEMORY USAGE h SAMPLES 0", `:${size("h", 5)}\r\n`);
 });
 
-test("bytesOfKey: estimates a collection from its elements, not from its index", async (t) => {
+test("estimateKeyBytes: estimates a collection from its elements, not from its index", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const fill = `for i = 100, 799 do
@@ -46,7 +46,7 @@ test("bytesOfKey: estimates a collection from its elements, not from its index",
   const session = database.engine.openSession();
   for (const key of ["list", "set", "zset", "stream"]) {
     const measure = (samples: number) => {
-      return bytesOfKey(session.view(), session.keys(), { key, samples });
+      return estimateKeyBytes(session.view(), session.keys(), { key, samples });
     };
     const estimate = measure(5) ?? 0;
     const exact = measure(Infinity) ?? 0;

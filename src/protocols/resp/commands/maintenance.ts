@@ -3,7 +3,7 @@
  * commands do nothing, because every acknowledged write is already on disk.
  */
 import { toBinaryString } from "../../../engine/auth/binary.ts";
-import { bytesOfKey } from "../../../models/keys/generic.ts";
+import { estimateKeyBytes } from "../../../models/keys/generic.ts";
 import { countKeys } from "../../../models/keys/keys.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
@@ -114,7 +114,10 @@ function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
     if (samples < 0) throw syntaxError();
   }
   const limit = samples === 0 ? Number.POSITIVE_INFINITY : samples;
-  const bytes = bytesOfKey(session.view(), session.keys(), { key: keyAt(args, 0), samples: limit });
+  const bytes = estimateKeyBytes(session.view(), session.keys(), {
+    key: keyAt(args, 0),
+    samples: limit,
+  });
   reply.value(bytes);
 }
 

@@ -7,7 +7,7 @@ import type { Key } from "../../../base/key.ts";
 import type { KeyPage } from "../../../models/keys/generic.ts";
 import { listKeys, randomKey, typeOfKey } from "../../../models/keys/generic.ts";
 import { countFields, listFields } from "../../../models/keys/hashes.ts";
-import type { Field } from "../../../models/keys/hashes.ts";
+import type { HashField } from "../../../models/keys/hashes.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import type { MemberPage } from "../../../models/keys/members.ts";
 import { shortenLongName } from "../../../models/keys/rows.ts";
@@ -169,13 +169,13 @@ export function collectIfAllShort<T>(elements: Iterable<T>, bytesOf: (item: T) =
 export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { session } = client;
   const key = keyAt(args, 0);
-  const { cursor, items } = scanElements<Field>(client, args, () => {
+  const { cursor, items } = scanElements<HashField>(client, args, () => {
     const length = countFields(session.view(), session.keys(), key);
-    const whole = (): Field[] | undefined => {
+    const whole = (): HashField[] | undefined => {
       const fields = listFields(session.view(), session.keys(), { key, limit: length });
       return collectIfAllShort(fields, ([name, value]) => Math.max(name.length, value.length));
     };
-    const page = (from: Key, limit: number): MemberPage<Field> => {
+    const page = (from: Key, limit: number): MemberPage<HashField> => {
       const all = from === "" && length <= SINGLE_PAGE_ELEMENTS_MAX && whole();
       if (all) return { items: all, next: undefined };
       const after = from === "" ? {} : { after: from.slice(1) };

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { startLeaderAndFollower } from "../../../../test/support/following-server.ts";
 import { LocalRespClient } from "../../../../test/support/local-resp-client.ts";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
-import { engineSettings } from "../../../engine/common/settings.ts";
+import { resolveEngineSettings } from "../../../engine/common/settings.ts";
 import { sha1Hex } from "../../../engine/scripts/redis-library.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 
@@ -13,7 +13,7 @@ const patient = { scriptTimeoutMs: 600_000 };
 async function start(t: TestContext) {
   const database = await respDatabase();
   t.after(() => database.close());
-  database.engine.changeSettings(engineSettings(patient));
+  database.engine.changeSettings(resolveEngineSettings(patient));
   const client = new LocalRespClient(database.engine, new RealClock());
   const ask = async (line: string) => String(await client.call(...line.split(" ")));
   const run = async (source: string, name = "EVAL") => String(await client.call(name, source, "0"));
@@ -25,7 +25,7 @@ test("a Lua error keeps earlier writes; a limit undoes writes, events and messag
   const listener = await connect();
   listener.ask("SUBSCRIBE news");
   await listener.match(/:1\r\n/);
-  engine.changeSettings(engineSettings({ ...patient, scriptStepsMax: 2e6 }));
+  engine.changeSettings(resolveEngineSettings({ ...patient, scriptStepsMax: 2e6 }));
   const writes = (id: string) => `redis.call('incr', 'n') redis.call('publish', 'news', '${id}')
     redis.call('event.publish', 'jobs', '${id}', 'IN', 0, 'x')`;
   const endings = [

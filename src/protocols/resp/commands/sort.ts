@@ -3,7 +3,7 @@ import { keyAfterPrefix, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { redisCategoriesByCommand } from "../../../engine/operations/redis-categories.ts";
-import { sortElements, storeSort } from "../../../models/keys/sort.ts";
+import { sortElements, sortAndStore } from "../../../models/keys/sort.ts";
 import type { SortRequest } from "../../../models/keys/sort.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
@@ -72,7 +72,7 @@ function sortAs(command: string): CommandHandler {
     const { request, store } = parse(client, command, args);
     const keys = session.keys();
     if (store !== undefined) {
-      return reply.integer(session.write((tx) => storeSort(tx, keys, { request, key: store })));
+      return reply.integer(session.write((tx) => sortAndStore(tx, keys, { request, key: store })));
     }
     const values = sortElements(session.view(), keys, request);
     reply.array(values.length);

@@ -1,5 +1,5 @@
 /** Implements the string commands of Redis 7. The bitmap commands are in bits.ts. */
-import { KeyError, decrementOverflow } from "../../../models/keys/key-error.ts";
+import { KeyError, decrementOverflowMessage } from "../../../models/keys/key-error.ts";
 import { headerBodyOffset } from "../../../models/keys/header.ts";
 import {
   appendString,
@@ -13,7 +13,7 @@ import {
   overwriteString,
   setAllIfAbsent,
   setString,
-  setStringIf,
+  setStringWithOptions,
   substring,
 } from "../../../models/keys/strings.ts";
 import type { NewExpiry } from "../../../models/keys/keys.ts";
@@ -229,7 +229,7 @@ function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const { only, get: wantsOld } = words;
   const options = { key, value, expiry: words.keep ? "keep" : expiry, wantsOld } as const;
   const result = session.write((tx): SetResult => {
-    return setStringIf(tx, at, only === undefined ? options : { ...options, only });
+    return setStringWithOptions(tx, at, only === undefined ? options : { ...options, only });
   });
   if (wantsOld) reply.bulkOrNull(result.old);
   else if (result.stored) reply.ok();
@@ -250,7 +250,7 @@ function setnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   const key = keyAt(args, 0);
   const value = argumentAt(args, 1);
   const { stored } = session.write((tx) => {
-    return setStringIf(tx, at, { key, value, expiry: "none", only: "absent" });
+    return setStringWithOptions(tx, at, { key, value, expiry: "none", only: "absent" });
   });
   reply.integer(stored ? 1 : 0);
 }
@@ -268,7 +268,7 @@ function setExpiring(
     command: form.name,
   });
   const change = { key: keyAt(args, 0), value: argumentAt(args, 2), expiry };
-  session.write((tx) => setStringIf(tx, at, change));
+  session.write((tx) => setStringWithOptions(tx, at, change));
   form.reply.ok();
 }
 
@@ -295,7 +295,7 @@ function getset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   const key = keyAt(args, 0);
   const value = argumentAt(args, 1);
   const { old } = session.write((tx) => {
-    return setStringIf(tx, at, { key, value, expiry: "none", wantsOld: true });
+    return setStringWithOptions(tx, at, { key, value, expiry: "none", wantsOld: true });
   });
   reply.bulkOrNull(old);
 }
@@ -364,7 +364,7 @@ function increment(
 
 function decrby(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const by = int64At(args, 1);
-  if (by === -(2n ** 63n)) throw new KeyError(decrementOverflow);
+  if (by === -(2n ** 63n)) throw new KeyError(decrementOverflowMessage);
   increment(client, keyAt(args, 0), { reply, by: -by });
 }
 

@@ -18,7 +18,7 @@ import {
   parseI64,
 } from "../../../models/zmap/numbers.ts";
 import type { Increment } from "../../../models/zmap/numbers.ts";
-import { zchange, zget, zset, zupdate } from "../../../models/zmap/zmap.ts";
+import { zmodifyWithoutRead, zget, zset, zreadModifyWrite } from "../../../models/zmap/zmap.ts";
 import type { CommandHandler } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
@@ -101,7 +101,9 @@ function incrementer({ increment, isBlind }: NumberType): CommandHandler {
     const change = increment(argumentAt(args, 1).toString("latin1"));
     const key = keyAt(args, 0);
     const space = session.zmap;
-    session.write((tx) => (isBlind ? zchange : zupdate)(tx, space, { key, change }));
+    session.write((tx) =>
+      (isBlind ? zmodifyWithoutRead : zreadModifyWrite)(tx, space, { key, change }),
+    );
     reply.ok();
   };
 }

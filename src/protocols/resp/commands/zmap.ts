@@ -7,7 +7,14 @@ import { estimateSize } from "../../../models/zmap/estimate-size.ts";
 import { createMutation, mutationKinds } from "../../../models/zmap/mutations.ts";
 import { keySelectors, selectKey } from "../../../models/zmap/scan.ts";
 import type { KeySelector } from "../../../models/zmap/scan.ts";
-import { zchange, zdel, zdelRange, zget, zgetRange, zset } from "../../../models/zmap/zmap.ts";
+import {
+  zmodifyWithoutRead,
+  zdel,
+  zdelRange,
+  zget,
+  zgetRange,
+  zset,
+} from "../../../models/zmap/zmap.ts";
 import type { Key } from "../../../base/key.ts";
 import type { RespClient } from "../command.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
@@ -229,7 +236,7 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
     heldBytes: param.length,
   };
   const space = session.zmap;
-  session.write((tx) => zchange(tx, space, change));
+  session.write((tx) => zmodifyWithoutRead(tx, space, change));
   reply.ok();
 }
 

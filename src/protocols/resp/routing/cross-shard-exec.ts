@@ -13,7 +13,7 @@
 import { must } from "../../../base/assert.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
+import { readExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import {
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
@@ -317,7 +317,7 @@ export class CrossShardExec {
       },
       coordinator,
     } = this.#parts;
-    const isNew = assumed && assumedNamespaceIn(coordinator.tip, assumed.name).id !== assumed.id;
+    const isNew = assumed && readExpectedNamespace(coordinator.tip, assumed.name).id !== assumed.id;
     return this.#usesBuckets && spec.group === "document" && isNew !== true;
   }
 

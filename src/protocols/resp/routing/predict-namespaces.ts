@@ -4,8 +4,8 @@
  * predicted on this process's replica of the tree, and the commit fails if the prediction was
  * wrong.
  */
-import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
-import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
+import { readExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
+import type { ExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { accessDenial } from "../access.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -18,8 +18,8 @@ import { changesEvents } from "./topic-routes.ts";
  * The predicted state, after a command, of the current namespace and of any requested namespace.
  */
 export type PredictedNamespaces = readonly [
-  current: AssumedNamespace,
-  ...asked: AssumedNamespace[],
+  current: ExpectedNamespace,
+  ...asked: ExpectedNamespace[],
 ];
 
 export function changesNamespaceTree(command: SentCommand): boolean {
@@ -52,7 +52,7 @@ export function predictNamespaces(
       if (!switchesNamespace(command) && !changesNamespaceTree(command)) continue;
       session.within(tx, () => tryCommand(client, command));
       if (at >= first)
-        foreseen.set(at, [assumedNamespaceIn(tx, session.namespaceName), ...asked(tx, command)]);
+        foreseen.set(at, [readExpectedNamespace(tx, session.namespaceName), ...asked(tx, command)]);
     }
   });
   session.enterNamespace(namespaceName);
@@ -69,10 +69,10 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
   }
 }
 
-function asked(tx: Transaction, command: SentCommand): AssumedNamespace[] {
+function asked(tx: Transaction, command: SentCommand): ExpectedNamespace[] {
   try {
     return fullCommandName(command) === "namespace|use"
-      ? [assumedNamespaceIn(tx, String(command.args[1]))]
+      ? [readExpectedNamespace(tx, String(command.args[1]))]
       : [];
   } catch {
     // The path is malformed, so the outcome does not depend on the tree.

@@ -2,7 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
+import type { ExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
@@ -24,7 +24,7 @@ export interface ClientContext {
   readonly user: string;
   readonly name: string;
   readonly namespace: string;
-  readonly assumed: AssumedNamespace | undefined;
+  readonly assumed: ExpectedNamespace | undefined;
   readonly version: RespVersion;
   readonly attributes: SessionAttributes;
   readonly cursorHome?: number | undefined;

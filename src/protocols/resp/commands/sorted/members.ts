@@ -1,5 +1,5 @@
 /** Implements the commands on individual members of sorted sets. */
-import { notFloat } from "../../../../models/keys/key-error.ts";
+import { notFloatMessage } from "../../../../models/keys/key-error.ts";
 import { parseScore, scoreText } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
 import { addToSortedSet, removeFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
@@ -139,7 +139,7 @@ function addRequest(
   const entries: ScoredMember[] = [];
   for (let at = from; at < args.length; at += 2) {
     const score = parseScore(keyAt(args, at));
-    if (Number.isNaN(score)) throw new ReplyError(notFloat);
+    if (Number.isNaN(score)) throw new ReplyError(notFloatMessage);
     entries.push({ member: keyAt(args, at + 1), score });
   }
   return {

@@ -5,13 +5,13 @@ import type {
   MemberBound,
   RangeQuery,
   SortedRange,
-  ValueRange,
+  ScoreOrLexRange,
 } from "../../../../models/keys/sorted/ranges.ts";
 import { parseDouble } from "../../../../models/keys/sorted/scores.ts";
 import {
   readSortedSet,
   removeSortedRange,
-  sortedRange,
+  readSortedSetRange,
   storeSortedSet,
 } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
@@ -134,7 +134,7 @@ function reading(form: Form): CommandHandler {
     const query = queryOf(args, form);
     writeScoredMembers(
       reply,
-      sortedRange(readSortedSetArgument(client, args), query),
+      readSortedSetRange(readSortedSetArgument(client, args), query),
       query.withScores,
     );
   };
@@ -144,13 +144,13 @@ function zrangestore({ session }: RespClient, args: readonly Buffer[], reply: Re
   const query = queryOf(args.slice(1), { stores: true });
   const keys = session.keys();
   const size = session.write((tx) => {
-    const entries = sortedRange(readSortedSet(tx, keys, keyAt(args, 1)), query);
+    const entries = readSortedSetRange(readSortedSet(tx, keys, keyAt(args, 1)), query);
     return storeSortedSet(tx, keys, { key: keyAt(args, 0), entries, event: "zrangestore" });
   });
   reply.integer(size);
 }
 
-function counting(by: ValueRange["by"]): CommandHandler {
+function counting(by: ScoreOrLexRange["by"]): CommandHandler {
   return (client, args, reply) => {
     const range = valueRangeOf(args, by, false);
     const set = readSortedSetArgument(client, args);
@@ -199,7 +199,11 @@ function rangeOf(args: readonly Buffer[], by: SortedRange["by"], reverse: boolea
 }
 
 /** Parses a score range or lexicographic range. A reversed range gives the upper bound first. */
-function valueRangeOf(args: readonly Buffer[], by: ValueRange["by"], reverse: boolean): ValueRange {
+function valueRangeOf(
+  args: readonly Buffer[],
+  by: ScoreOrLexRange["by"],
+  reverse: boolean,
+): ScoreOrLexRange {
   const min = keyAt(args, reverse ? 2 : 1);
   const max = keyAt(args, reverse ? 1 : 2);
   if (by === "score") return { by, min: scoreBound(min), max: scoreBound(max) };

@@ -8,7 +8,10 @@ import {
   trimStream,
 } from "../../../../models/keys/streams/entries.ts";
 import { idText, lowestId, parseIdPart } from "../../../../models/keys/streams/stream-id.ts";
-import { BLOCK_ENTRIES, BLOCK_ENTRIES_MAX } from "../../../../models/keys/streams/stream.ts";
+import {
+  BLOCK_ENTRIES_DEFAULT,
+  BLOCK_ENTRIES_MAX,
+} from "../../../../models/keys/streams/stream.ts";
 import type { StreamTrimOptions } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
@@ -153,7 +156,7 @@ function trimOf({ rule, limit }: Options, blockEntries: number): StreamTrimOptio
 
 function blockEntriesOf({ server }: RespClient): number {
   const entries = Number(server.clients.settings.get("stream-node-max-entries") ?? 0);
-  return Math.min(entries || BLOCK_ENTRIES, BLOCK_ENTRIES_MAX);
+  return Math.min(entries || BLOCK_ENTRIES_DEFAULT, BLOCK_ENTRIES_MAX);
 }
 
 function amountAt(args: readonly Buffer[], at: number, name: string): number {

@@ -1,15 +1,15 @@
 /** Implements XINFO, which describes a stream, its groups and their consumers. */
 import { keyToBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
-import { noSuchKey } from "../../../../models/keys/key-error.ts";
+import { noSuchKeyMessage } from "../../../../models/keys/key-error.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
-  lagOf,
+  consumerGroupLag,
   listPending,
   ENTRIES_READ_UNKNOWN,
 } from "../../../../models/keys/streams/deliveries.ts";
 import { allIds, idText } from "../../../../models/keys/streams/stream-id.ts";
-import { BLOCK_ENTRIES } from "../../../../models/keys/streams/stream.ts";
+import { BLOCK_ENTRIES_DEFAULT } from "../../../../models/keys/streams/stream.ts";
 import type { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
@@ -41,7 +41,7 @@ export const streamInfoCommands = defineCommands(
 function describing(describe: (stream: Stream, args: readonly Buffer[]) => ReplyValue) {
   const run: CommandHandler = (client, args, reply) => {
     const stream = readStream(client, keyAt(args, 0));
-    if (stream === undefined) throw new ReplyError(noSuchKey);
+    if (stream === undefined) throw new ReplyError(noSuchKeyMessage);
     reply.value(describe(stream, args));
   };
   return { flags: slowReadFlags, keys, run };
@@ -52,7 +52,7 @@ function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
   const groups = ConsumerGroup.all(stream);
   // Clients expect Redis' radix-tree-* fields. There is no such tree here, so derive them from the
   // length.
-  const blocks = Math.ceil(length / BLOCK_ENTRIES);
+  const blocks = Math.ceil(length / BLOCK_ENTRIES_DEFAULT);
   const common = {
     length,
     "radix-tree-keys": blocks,
@@ -113,7 +113,7 @@ function positionInfo(group: ConsumerGroup): ReplyFields {
   return {
     "last-delivered-id": idText(lastId),
     "entries-read": entriesRead === ENTRIES_READ_UNKNOWN ? null : entriesRead,
-    lag: lagOf(group),
+    lag: consumerGroupLag(group),
   };
 }
 

@@ -1,12 +1,12 @@
 /** Implements the commands on the pending entries of consumer groups. */
 import { keyToBytes } from "../../../../base/key.ts";
-import { ResultLimit } from "../../../../models/keys/result-limit.ts";
+import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
   acknowledge,
   claimEntries,
-  claimIdle,
-  idleMs,
+  claimIdleEntries,
+  pendingEntryIdleMs,
   listPending,
 } from "../../../../models/keys/streams/deliveries.ts";
 import type { PendingRange } from "../../../../models/keys/streams/deliveries.ts";
@@ -83,7 +83,7 @@ function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   reply.array(entries.length);
   for (const entry of entries) {
     const { id, consumer, deliveries } = entry;
-    reply.value([idText(id), keyToBytes(consumer), idleMs(group, entry), deliveries]);
+    reply.value([idText(id), keyToBytes(consumer), pendingEntryIdleMs(group, entry), deliveries]);
   }
 }
 
@@ -161,7 +161,7 @@ function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   }
   const result = changeStream(client, keyAt(args, 0), (tx, stream) => {
     const group = requireStreamAndGroup(stream, args);
-    const { next, claimed, deleted } = claimIdle(tx, group, claim);
+    const { next, claimed, deleted } = claimIdleEntries(tx, group, claim);
     return [idText(next), claimedValue(group, claimed, claim), deleted.map(idText)];
   });
   reply.value(result);
@@ -177,6 +177,6 @@ function claimedValue(
   ids: readonly StreamId[],
   { justIds }: { readonly justIds: boolean },
 ) {
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   return ids.map((id) => (justIds ? idText(id) : streamEntryReply(stream.get(id, limit))));
 }

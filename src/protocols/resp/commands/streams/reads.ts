@@ -3,7 +3,7 @@ import { keyFromBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
 import { headerType, keyTypes } from "../../../../models/keys/header.ts";
 import { findHeader } from "../../../../models/keys/keys.ts";
-import { ResultLimit } from "../../../../models/keys/result-limit.ts";
+import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import { redeliverPending, deliverNewEntries } from "../../../../models/keys/streams/deliveries.ts";
 import { highestId, lowestId } from "../../../../models/keys/streams/stream-id.ts";
@@ -143,7 +143,7 @@ function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) 
   // Before blocking, also read entries that are written but not yet durable: they would not wake
   // the client later.
   if (timeoutMs !== undefined) client.session.seeNewest();
-  const limit = new ResultLimit();
+  const limit = new ResultSizeLimiter();
   const reads = keyIndexes.map((keyIndex) => {
     const key = keyAt(args, keyIndex);
     const at = keyIndex + keyIndexes.length;
@@ -173,7 +173,12 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   const options = parseOptions(args, { hasGroup: true });
   const { keyIndexes, timeoutMs, group: name, consumer, noAck } = options;
   if (name === undefined) throw new ReplyError("ERR Missing GROUP option for XREADGROUP");
-  const read = { consumer, noAck, count: options.count || Infinity, limit: new ResultLimit() };
+  const read = {
+    consumer,
+    noAck,
+    count: options.count || Infinity,
+    limit: new ResultSizeLimiter(),
+  };
   const keys = client.session.keys();
   const found = client.session.write((tx) => {
     return keyIndexes.flatMap((keyIndex) => {
