@@ -20,7 +20,7 @@
  */
 import { createRequire } from "node:module";
 import { parseArgs } from "node:util";
-import { benchOptions } from "../src/cli/bench/bench-options.ts";
+import { resolveBenchOptions } from "../src/cli/bench/bench-options.ts";
 import type { BenchProfile } from "../src/cli/bench/bench-options.ts";
 import { findServer, missingServerMessage } from "../test/support/real-server.ts";
 import type { ServerName } from "../test/support/real-server.ts";
@@ -114,7 +114,7 @@ async function fastest(
   { scale, tries = Infinity }: CompareOptions,
 ): Promise<TunedQueue> {
   const events = Math.max(1000, Math.round(200 * scale) * 100);
-  const options = benchOptions("drain", { events, delayMs: Math.max(200, 3000 * scale) });
+  const options = resolveBenchOptions("drain", { events, delayMs: Math.max(200, 3000 * scale) });
   const queues = otherQueues[name].slice(0, tries);
   const tried = new Map<TunedQueue, number>();
   for (const queue of queues.length === 1 ? [] : queues) {
@@ -180,7 +180,7 @@ async function runOne(
   queue: TunedQueue | undefined,
 ): Promise<Measurements> {
   if (queue === undefined) return measureLoad(profile, options);
-  return summarizeBenchResult(await queue.run(benchOptions(profile, options)));
+  return summarizeBenchResult(await queue.run(resolveBenchOptions(profile, options)));
 }
 
 /** Formats the result tables. The last columns compare CronosDB with equally durable systems. */

@@ -23,7 +23,7 @@ import type { CommandCpuCost, ForwardingCost } from "../src/cli/bench/forwarding
 import type { BenchServerAddresses } from "../src/cli/bench/temporary-server.ts";
 import { waitForStableShards } from "../src/cli/bench/shard-layout.ts";
 import { BENCH_KEY_COUNT, transactionWorkload } from "../src/cli/bench/shard-loads.ts";
-import { moveUnderLoad } from "../src/cli/bench/shard-move.ts";
+import { measureShardMove } from "../src/cli/bench/shard-move.ts";
 import type { ServerProcess } from "../test/support/server-process.ts";
 import { checkoutAt, thisCheckout } from "./support/checkout.ts";
 import type { Checkout } from "./support/checkout.ts";
@@ -93,7 +93,7 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Scaling
       return median(await rounds((server) => transactionWorkload(server, timing)));
     }),
     moving: await part("moving", () =>
-      withTwoProcesses((each) => moveUnderLoad(each, MOVED_BYTES * scale)),
+      withTwoProcesses((each) => measureShardMove(each, MOVED_BYTES * scale)),
     ),
     oneShard: await part("one-shard", async () => {
       return beside === undefined ? null : compareSingleShard(beside, { runs, scale });

@@ -248,7 +248,7 @@ export async function open(path: string, options?: OpenOptions): Promise<Databas
     return createLibraryDatabase(withPublicClock(await openEmbedded(path, options)));
   }
   // The server is loaded on demand, because its code is larger than the database's.
-  const { openListening } = await import("./server/open-listening.ts");
+  const { openWithListeners: openListening } = await import("./server/open-listening.ts");
   const { engine, addresses } = await openListening(path, options);
   return Object.assign(createLibraryDatabase(engine), { addresses });
 }

@@ -11,7 +11,7 @@
  *   FieldDescriptorProto  6 type_name
  *   MessageOptions        7 map_entry
  */
-import { ProtobufReader, encodeBytesField, wireBytes } from "../src/base/protobuf.ts";
+import { ProtobufReader, encodeBytesField, WIRE_TYPE_BYTES } from "../src/base/protobuf.ts";
 
 interface Field {
   readonly number: number;
@@ -110,7 +110,7 @@ function fieldsOf(message: Uint8Array): Field[] {
   const reader = new ProtobufReader(message);
   const fields: Field[] = [];
   for (let start = 0, tag = reader.tag(); tag !== 0; start = reader.at, tag = reader.tag()) {
-    const content = (tag & 7) === wireBytes ? { content: reader.view() } : reader.skip(tag);
+    const content = (tag & 7) === WIRE_TYPE_BYTES ? { content: reader.view() } : reader.skip(tag);
     fields.push({ number: tag >>> 3, raw: message.subarray(start, reader.at), ...content });
   }
   return fields;

@@ -1,5 +1,5 @@
 /** Fills a server with data of each kind, as its usual clients would. */
-import { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
 import { runInfluxQuery } from "../../src/cli/transfer/series-schema.ts";
 import { TransferHttpClient } from "../../src/cli/transfer/transfer-http-client.ts";
 import { connect } from "../../src/client/connect.ts";
@@ -40,8 +40,11 @@ export const dataLoaders: Record<
   points: (server, count) => writePoints(server, pointBodies(count)),
 };
 
-export function respLink({ ready }: ServerProcess): Promise<RespLink> {
-  return RespLink.open({ host: "127.0.0.1", port: Number(ready.resp?.split(":").at(-1)) });
+export function respLink({ ready }: ServerProcess): Promise<PipelinedRespClient> {
+  return PipelinedRespClient.open({
+    host: "127.0.0.1",
+    port: Number(ready.resp?.split(":").at(-1)),
+  });
 }
 
 /** Sets keys in random order, as is typical for keys that contain ids. */

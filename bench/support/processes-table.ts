@@ -1,7 +1,7 @@
 /** Formats the results and targets of bench/processes.ts. Skipped rows explain what they need. */
 import { FORWARDING_PIPELINE_DEPTH, formatCpuCost } from "../../src/cli/bench/forwarding-cost.ts";
 import type { ForwardingCost } from "../../src/cli/bench/forwarding-cost.ts";
-import { moveResultRows } from "../../src/cli/bench/shard-move.ts";
+import { formatMoveStatistics } from "../../src/cli/bench/shard-move.ts";
 import type { MoveStatistics } from "../../src/cli/bench/shard-move.ts";
 import { formatMeasurement } from "./figures.ts";
 import type { Measurements } from "./figures.ts";
@@ -48,7 +48,7 @@ export function formatProcesses(result: ScalingResults): string {
       "≤ 1.3 ×",
     ];
   });
-  const moved = moving === undefined ? [] : moveResultRows(moving);
+  const moved = moving === undefined ? [] : formatMoveStatistics(moving);
   return markdownTable([
     ["", "result", "target"],
     ...shareRows(result.sets, setTitles),

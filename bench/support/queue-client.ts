@@ -9,7 +9,7 @@
 import type { Percentiles } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
 import { createPacer } from "../../src/cli/bench/pacer.ts";
-import { percentiles } from "../../src/cli/bench/percentiles.ts";
+import { percentilesOfHistogram } from "../../src/cli/bench/percentiles.ts";
 import { EventTally } from "../../src/cli/bench/tally.ts";
 
 export interface ClientOptions {
@@ -142,7 +142,7 @@ async function publish<O extends ClientOptions>(
   await Promise.all(Array.from({ length: options.publishers }, loop));
   const publishedAt = Date.now();
   await queue.close();
-  const times = { startedAt, publishedAt, dueAt, latencyMs: percentiles(latency) };
+  const times = { startedAt, publishedAt, dueAt, latencyMs: percentilesOfHistogram(latency) };
   return { kind: "published", events: tally.stored, calls, ...times };
 }
 

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import type { BenchOptions } from "../../src/cli/bench/bench-options.ts";
 import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
-import { percentiles } from "../../src/cli/bench/percentiles.ts";
+import { percentilesOfHistogram } from "../../src/cli/bench/percentiles.ts";
 import { EventTally } from "../../src/cli/bench/tally.ts";
 import type { ClientOptions, ClientReport, PublisherReport, WorkerReport } from "./queue-client.ts";
 
@@ -160,7 +160,7 @@ function result(
       ackRefused: 0,
       ms: ackMs,
       perSecond: perSecond(acknowledged, ackMs),
-      lagMs: percentiles(lag),
+      lagMs: percentilesOfHistogram(lag),
     },
     lost: worked.length === 0 ? 0 : tally.lost(),
     early: tally.early,

@@ -1,6 +1,6 @@
 /** A cluster of three nodes that lead a shard each. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { changeShards, readShards } from "../../src/cli/cluster/remote-shards.ts";
+import { changeShards, fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
 import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import { longLeaseFlags } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
@@ -53,7 +53,7 @@ export async function measureLeadershipTransfer(node: NodeProcess): Promise<Meas
 
 async function settled(node: NodeProcess): Promise<ShardsStatus> {
   for (const until = performance.now() + 120_000; performance.now() < until; await sleep(200)) {
-    const status = await readShards(node.url("")).catch(() => undefined);
+    const status = await fetchShardsStatus(node.url("")).catch(() => undefined);
     const ready = status?.shards.filter(({ isUp, followers }) => isUp && followers.length === 2);
     if (status?.isMoving === false && ready?.length === SHARDS) return status;
   }

@@ -1,7 +1,7 @@
 /** Workloads for a multi-process server: events over gRPC, and TSBS cpu-only over HTTP. */
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { must } from "../../src/base/assert.ts";
-import { benchOptions } from "../../src/cli/bench/bench-options.ts";
+import { resolveBenchOptions } from "../../src/cli/bench/bench-options.ts";
 import { runBench } from "../../src/cli/bench/run-bench.ts";
 import { distributeTopics } from "../../src/cli/bench/shard-loads.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
@@ -47,7 +47,7 @@ export async function publishLoad(
   const clients = { publishers: 48, connections: 12, subscribers: 0 };
   const options = { address: must(server.ready.grpc), topics: 12, ...clients };
   const times = { delayMs: 3_600_000, durationMs: (warmingS + measuredS + 1.5) * 1_000 };
-  const running = runBench(benchOptions("harness", { ...options, ...times }), {
+  const running = runBench(resolveBenchOptions("harness", { ...options, ...times }), {
     progress: (progress) => {
       if (++seconds === warmingS) isLimited = load.limit();
       if (seconds > warmingS) marks.push({ ...progress, used: cpu() });

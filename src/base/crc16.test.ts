@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc16, crc16OfLatin1, keySlot } from "./crc16.ts";
+import { crc16, crc16OfLatin1, hashSlotOfKey } from "./crc16.ts";
 
-const slot = (key: string): number => keySlot(Buffer.from(key));
+const slot = (key: string): number => hashSlotOfKey(Buffer.from(key));
 
 test("crc16 gives the check value of CRC16/XMODEM", () => {
   assert.equal(crc16(Buffer.from("123456789")), 0x31c3);
@@ -10,7 +10,7 @@ test("crc16 gives the check value of CRC16/XMODEM", () => {
   assert.equal(crc16OfLatin1("1\0\xff"), crc16(Buffer.from([0x31, 0, 0xff])));
 });
 
-test("keySlot hashes only the text in the first pair of braces, unless it is empty", () => {
+test("hashSlotOfKey hashes only the text in the first pair of braces, unless it is empty", () => {
   assert.equal(slot("a{b}c"), 3300);
   assert.equal(slot("b"), 3300);
   assert.equal(slot("{user}.following"), slot("{user}.followers"));

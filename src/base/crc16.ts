@@ -4,7 +4,7 @@
  */
 
 /** The number of hash slots. */
-export const SLOT_COUNT = 16_384;
+export const HASH_SLOT_COUNT = 16_384;
 
 const POLYNOMIAL = 0x1021;
 const OPEN = 0x7b;
@@ -40,11 +40,11 @@ export function crc16OfLatin1(bytes: string): number {
  * Returns the hash slot of a key. If the key has a hash tag (non-empty text between the first { and
  * the next }), only the tag is hashed, so that related keys can share a slot.
  */
-export function keySlot(key: Uint8Array): number {
+export function hashSlotOfKey(key: Uint8Array): number {
   const open = find(key, OPEN, 0);
   const close = find(key, CLOSE, open + 1);
   const hasTag = close < key.length && close > open + 1;
-  return (hasTag ? crc16(key, open + 1, close) : crc16(key)) % SLOT_COUNT;
+  return (hasTag ? crc16(key, open + 1, close) : crc16(key)) % HASH_SLOT_COUNT;
 }
 
 /** Finds a byte. For typical key lengths, a loop is faster than the native call to indexOf(). */

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { abbreviate, invalidField, describeValidNames } from "./invalid-argument.ts";
+import { abbreviateValue, invalidField, describeValidNames } from "./invalid-argument.ts";
 
-test("invalidField() and abbreviate() keep long values short", () => {
+test("invalidField() and abbreviateValue() keep long values short", () => {
   assert.equal(invalidField("id", 7, "string").message, "Invalid id 7: expected string");
   assert.equal(invalidField("id", undefined, "a value").message, "Invalid id: expected a value");
-  assert.equal(abbreviate("x".repeat(5_000)).length, 201);
-  assert.equal(abbreviate({ a: [1] }), '{"a":[1]}');
+  assert.equal(abbreviateValue("x".repeat(5_000)).length, 201);
+  assert.equal(abbreviateValue({ a: [1] }), '{"a":[1]}');
   const deep = JSON.parse("[".repeat(100_000) + "]".repeat(100_000));
-  assert.equal(abbreviate(deep), `${"[".repeat(200)}…`);
+  assert.equal(abbreviateValue(deep), `${"[".repeat(200)}…`);
 });
 
-test("abbreviate() formats every kind of value as a literal", () => {
+test("abbreviateValue() formats every kind of value as a literal", () => {
   const itself: unknown[] = [];
   itself.push(itself);
   const cases: readonly (readonly [unknown, string])[] = [
@@ -26,7 +26,7 @@ test("abbreviate() formats every kind of value as a literal", () => {
     [Buffer.from("abc"), "(3 bytes)"],
     [itself, `${"[".repeat(200)}…`],
   ];
-  for (const [value, text] of cases) assert.equal(abbreviate(value), text);
+  for (const [value, text] of cases) assert.equal(abbreviateValue(value), text);
 });
 
 test("describeValidNames() lists the valid names and suggests the closest one", () => {

@@ -13,12 +13,15 @@ const valueCharsMax = 200;
  * expectation.
  */
 export function invalidField(field: string, value: unknown, expected: string): CronosError {
-  return refusal({ field, value, expected }, value === undefined ? "" : ` ${abbreviate(value)}`);
+  return refusal(
+    { field, value, expected },
+    value === undefined ? "" : ` ${abbreviateValue(value)}`,
+  );
 }
 
 /** Works like invalidField(), but also prints the value when it is undefined. */
 export function invalidArgument(field: string, value: unknown, expected: string): CronosError {
-  return refusal({ field, value, expected }, ` ${abbreviate(value)}`);
+  return refusal({ field, value, expected }, ` ${abbreviateValue(value)}`);
 }
 
 interface Fault {
@@ -45,7 +48,7 @@ export function describeValidNames(name: string, known: readonly string[]): stri
  * Formats a value for a message, truncated to about 200 characters. Large values cost no extra
  * time.
  */
-export function abbreviate(value: unknown): string {
+export function abbreviateValue(value: unknown): string {
   const text = formatValue(value);
   return text.length <= valueCharsMax ? text : `${text.slice(0, valueCharsMax)}…`;
 }

@@ -7,9 +7,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   keyAfterPrefix,
-  keyBytes,
+  encodeKeyBytes,
   keyFromBytes,
-  keyText,
+  encodeKeyText,
   keyToBytes,
   keyU16,
   keyU32,
@@ -57,24 +57,25 @@ for (const { name, max, write, read } of integerParts) {
   });
 }
 
-test("keyBytes() keeps value and order whatever follows", () => {
+test("encodeKeyBytes() keeps value and order whatever follows", () => {
   fc.assert(
     fc.property(bytes, bytes, bytes, bytes, (a, b, afterA, afterB) => {
-      assert.deepEqual(readKeyBytes(afterA + keyBytes(a) + afterB, afterA.length), {
+      assert.deepEqual(readKeyBytes(afterA + encodeKeyBytes(a) + afterB, afterA.length), {
         bytes: a,
-        next: afterA.length + keyBytes(a).length,
+        next: afterA.length + encodeKeyBytes(a).length,
       });
-      if (a !== b) assert.equal(order(keyBytes(a) + afterA, keyBytes(b) + afterB), order(a, b));
+      if (a !== b)
+        assert.equal(order(encodeKeyBytes(a) + afterA, encodeKeyBytes(b) + afterB), order(a, b));
     }),
   );
 });
 
-test("keyText() keeps text, and orders it by its UTF-8 bytes", () => {
+test("encodeKeyText() keeps text, and orders it by its UTF-8 bytes", () => {
   fc.assert(
     fc.property(text, text, bytes, (a, b, after) => {
-      assert.equal(readKeyText(keyText(a) + after, 0).text, a);
+      assert.equal(readKeyText(encodeKeyText(a) + after, 0).text, a);
       const expected = Buffer.compare(Buffer.from(a, "utf8"), Buffer.from(b, "utf8"));
-      assert.equal(order(keyText(a), keyText(b)), expected);
+      assert.equal(order(encodeKeyText(a), encodeKeyText(b)), expected);
     }),
   );
 });

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import {
   joinKey,
   keyAfterPrefix,
-  keyBytes,
+  encodeKeyBytes,
   keyFromBytes,
-  keyText,
+  encodeKeyText,
   keyToBytes,
   keyU16,
   keyU32,
@@ -34,11 +34,11 @@ const encodings: readonly (readonly [name: string, key: Key, bytes: string])[] =
   ["keyU48 2^32", keyU48(2 ** 32), "000100000000"],
   ["keyU48 a time in ms", keyU48(1_700_000_000_000), "018bcfe56800"],
   ["keyU48 largest", keyU48(keyU48Max), "ffffffffffff"],
-  ["keyText empty", keyText(""), "0001"],
-  ["keyText a", keyText("a"), "610001"],
-  ["keyText umlaut", keyText("ü"), "c3bc0001"],
-  ["keyBytes with a zero", keyBytes("a\x00b"), "6100ff620001"],
-  ["keyBytes that looks like an end", keyBytes("\x00\x01"), "00ff010001"],
+  ["keyText empty", encodeKeyText(""), "0001"],
+  ["keyText a", encodeKeyText("a"), "610001"],
+  ["keyText umlaut", encodeKeyText("ü"), "c3bc0001"],
+  ["keyBytes with a zero", encodeKeyBytes("a\x00b"), "6100ff620001"],
+  ["keyBytes that looks like an end", encodeKeyBytes("\x00\x01"), "00ff010001"],
 ];
 
 for (const [name, key, bytes] of encodings) {
@@ -46,7 +46,8 @@ for (const [name, key, bytes] of encodings) {
 }
 
 test("readKey…() decode the part at a position and return where the next part starts", () => {
-  const key = keyU8(7) + keyText("tópic") + keyU16(300) + keyBytes("\x00\xff") + keyU48(2 ** 40);
+  const key =
+    keyU8(7) + encodeKeyText("tópic") + keyU16(300) + encodeKeyBytes("\x00\xff") + keyU48(2 ** 40);
   const topic = readKeyText(key, 1);
   assert.equal(topic.text, "tópic");
   assert.equal(readKeyU16(key, topic.next), 300);

@@ -77,17 +77,17 @@ export function readKeyU48(key: Key, at: number): number {
 }
 
 /** Encodes text as escaped, terminated UTF-8, so that other key parts can follow it. */
-export function keyText(text: string): Key {
+export function encodeKeyText(text: string): Key {
   const isAscii = Buffer.byteLength(text) === text.length;
-  return keyBytes(isAscii ? text : Buffer.from(text, "utf8").toString("latin1"));
+  return encodeKeyBytes(isAscii ? text : Buffer.from(text, "utf8").toString("latin1"));
 }
 
 /** Escapes and terminates a binary string, so that other key parts can follow it. */
-export function keyBytes(bytes: Key): Key {
+export function encodeKeyBytes(bytes: Key): Key {
   return (bytes.includes("\x00") ? bytes.replaceAll("\x00", "\x00\xff") : bytes) + "\x00\x01";
 }
 
-/** Decodes the keyBytes() value at `at`. Also returns the position of the next part. */
+/** Decodes the encodeKeyBytes() value at `at`. Also returns the position of the next part. */
 export function readKeyBytes(key: Key, at: number): { bytes: Key; next: number } {
   let end = at;
   for (;;) {
@@ -101,7 +101,7 @@ export function readKeyBytes(key: Key, at: number): { bytes: Key; next: number }
   return { bytes, next: end + 2 };
 }
 
-/** Decodes the keyText() value at `at`. Also returns the position of the next part. */
+/** Decodes the encodeKeyText() value at `at`. Also returns the position of the next part. */
 export function readKeyText(key: Key, at: number): { text: string; next: number } {
   const { bytes, next } = readKeyBytes(key, at);
   return { text: Buffer.from(bytes, "latin1").toString("utf8"), next };

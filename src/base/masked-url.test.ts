@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { maskedUrl } from "./masked-url.ts";
+import { redactUrlSecrets } from "./masked-url.ts";
 
-test("maskedUrl() redacts secrets and keeps everything else", () => {
+test("redactUrlSecrets() redacts secrets and keeps everything else", () => {
   const cases: readonly (readonly [url: string, shown: string])[] = [
     ["http://host:8086", "http://host:8086"],
     ["http://ann@host:8086/x?y=1", "http://ann@host:8086/x?y=1"],
@@ -18,5 +18,5 @@ test("maskedUrl() redacts secrets and keeps everything else", () => {
     ["/query?q=CREATE+SUBSCRIPTION+'http://a:b@c:1'", "/query?q=[REDACTED]"],
     ["/query?q=%FF%", "/query?q=%FF%"],
   ];
-  for (const [url, shown] of cases) assert.equal(maskedUrl(url), shown, url);
+  for (const [url, shown] of cases) assert.equal(redactUrlSecrets(url), shown, url);
 });

@@ -6,7 +6,7 @@
  */
 
 /** The replacement for a secret. */
-export const redacted = "[REDACTED]";
+export const REDACTED_TEXT = "[REDACTED]";
 
 const secretNames: ReadonlySet<string> = new Set([
   "api_key",
@@ -21,10 +21,10 @@ const secretNames: ReadonlySet<string> = new Set([
 /** Matches a query that contains a password or a URL with credentials. */
 const secretQuery = /password|:\/\/[^\s'"]*@/i;
 
-export function maskedUrl(url: string): string {
+export function redactUrlSecrets(url: string): string {
   // Redact up to the last @, because a password that is not percent-encoded may contain any
   // character.
-  const shown = url.replace(/^([a-z][a-z\d+.-]*:\/\/[^/?#:@]*):.*@/is, `$1:${redacted}@`);
+  const shown = url.replace(/^([a-z][a-z\d+.-]*:\/\/[^/?#:@]*):.*@/is, `$1:${REDACTED_TEXT}@`);
   const begin = shown.indexOf("?") + 1;
   if (begin === 0) return shown;
   const parts = shown.slice(begin).split("&").map(maskedParameter);
@@ -35,5 +35,5 @@ function maskedParameter(part: string): string {
   const [[name, value] = ["", ""]] = new URLSearchParams(part);
   const isQuery = name.toLowerCase() === "q";
   const isSecret = isQuery ? secretQuery.test(value) : secretNames.has(name.toLowerCase());
-  return isSecret ? `${name}=${redacted}` : part;
+  return isSecret ? `${name}=${REDACTED_TEXT}` : part;
 }

@@ -12,10 +12,10 @@
  */
 import { CronosError } from "./errors.ts";
 
-export const wireVarint = 0;
-export const wireFixed64 = 1;
-export const wireBytes = 2;
-export const wireFixed32 = 5;
+export const WIRE_TYPE_VARINT = 0;
+export const WIRE_TYPE_FIXED64 = 1;
+export const WIRE_TYPE_BYTES = 2;
+export const WIRE_TYPE_FIXED32 = 5;
 
 /** The size of the longest varint, which every negative number needs. */
 const varintBytesMax = 10;
@@ -136,10 +136,10 @@ export class ProtobufReader {
   /** Skips the value of a field whose tag was just read. */
   skip(tag: number): void {
     const wireType = tag & 7;
-    if (wireType === wireVarint) this.varint();
-    else if (wireType === wireBytes) this.#advance(this.varint());
-    else if (wireType === wireFixed64) this.#advance(8);
-    else if (wireType === wireFixed32) this.#advance(4);
+    if (wireType === WIRE_TYPE_VARINT) this.varint();
+    else if (wireType === WIRE_TYPE_BYTES) this.#advance(this.varint());
+    else if (wireType === WIRE_TYPE_FIXED64) this.#advance(8);
+    else if (wireType === WIRE_TYPE_FIXED32) this.#advance(4);
     else throw malformed(`wire type ${wireType} at byte ${this.at}`);
   }
 
@@ -178,7 +178,7 @@ export class ProtobufWriter {
   /** Writes a varint field. A zero is omitted, as in proto3. */
   number(field: number, value: number): void {
     if (value === 0) return;
-    this.at = writeVarint(this.out, this.at, (field << 3) | wireVarint);
+    this.at = writeVarint(this.out, this.at, (field << 3) | WIRE_TYPE_VARINT);
     this.at = writeVarint(this.out, this.at, value);
   }
 
@@ -197,7 +197,7 @@ export class ProtobufWriter {
 /** Encodes a length-delimited field that contains text or an encoded message. */
 export function encodeBytesField(field: number, content: Uint8Array | string): Buffer {
   const bytes = typeof content === "string" ? Buffer.from(content, "utf8") : content;
-  const tag = (field << 3) | wireBytes;
+  const tag = (field << 3) | WIRE_TYPE_BYTES;
   const head = varintSize(tag) + varintSize(bytes.length);
   const out = Buffer.allocUnsafe(head + bytes.length);
   out.set(bytes, writeVarint(out, writeVarint(out, 0, tag), bytes.length));
@@ -206,7 +206,7 @@ export function encodeBytesField(field: number, content: Uint8Array | string): B
 
 /** Encodes a single varint field. */
 export function encodeVarintField(field: number, value: number): Buffer {
-  const tag = (field << 3) | wireVarint;
+  const tag = (field << 3) | WIRE_TYPE_VARINT;
   const out = Buffer.allocUnsafe(varintSize(tag) + varintSize(value));
   writeVarint(out, writeVarint(out, 0, tag), value);
   return out;

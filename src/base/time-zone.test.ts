@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "./assert.ts";
 import { HOUR_MS, MINUTE_MS } from "./calendar.ts";
-import { findTimeZone, TIME_MAX, localTimeToInstant } from "./time-zone.ts";
+import { findTimeZone, ZONED_TIME_MS_MAX, localTimeToInstant } from "./time-zone.ts";
 
 test("findTimeZone() accepts names in any case, and no offsets", () => {
   assert.equal(findTimeZone("europe/BERLIN")?.name, "Europe/Berlin");
   assert.equal(findTimeZone("Etc/GMT+3")?.offsetAt(0), -3 * HOUR_MS);
-  assert.equal(findTimeZone("Asia/Tokyo")?.offsetAt(TIME_MAX), 9 * HOUR_MS);
+  assert.equal(findTimeZone("Asia/Tokyo")?.offsetAt(ZONED_TIME_MS_MAX), 9 * HOUR_MS);
   for (const name of ["Mars/Olympus", "", "+01:00", "a b", "Asia/To\u212Ayo"]) {
     assert.equal(findTimeZone(name), undefined, name);
   }

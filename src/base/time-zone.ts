@@ -6,7 +6,7 @@
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "./calendar.ts";
 
 /** The largest supported time: the maximum of Date, minus a margin for zone offsets. */
-export const TIME_MAX = 8.64e15 - 2 * DAY_MS;
+export const ZONED_TIME_MS_MAX = 8.64e15 - 2 * DAY_MS;
 
 export interface TimeZone {
   readonly isUtc: boolean;
@@ -53,7 +53,7 @@ export function cityOfTimeZone(name: string): string {
  * to the first occurrence, and a skipped time moves forward by the length of the gap.
  */
 export function localTimeToInstant(zone: TimeZone, local: number): number {
-  if (!(Math.abs(local) <= TIME_MAX)) return Number.NaN;
+  if (!(Math.abs(local) <= ZONED_TIME_MS_MAX)) return Number.NaN;
   if (zone.isUtc) return local;
   const before = zone.offsetAt(local - DAY_MS);
   const after = zone.offsetAt(local + DAY_MS);
@@ -115,7 +115,9 @@ class IntlZone implements NamedZone {
   }
 
   #readOffset(time: number): number {
-    const text = this.#format.format(Math.max(-TIME_MAX, Math.min(TIME_MAX, time)));
+    const text = this.#format.format(
+      Math.max(-ZONED_TIME_MS_MAX, Math.min(ZONED_TIME_MS_MAX, time)),
+    );
     const [, sign, hours = 0, minutes = 0, seconds = 0] =
       /GMT([+-])(\d\d):(\d\d)(?::(\d\d))?/.exec(text) ?? [];
     const ms = Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS + Number(seconds) * SECOND_MS;

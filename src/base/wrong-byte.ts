@@ -24,7 +24,7 @@ for (let value = 0; value < 256; value++) {
   valueByTop[effect >>> 24] = value;
 }
 
-export interface WrongByte {
+export interface CorruptByte {
   readonly at: number;
   readonly right: number;
 }
@@ -34,15 +34,15 @@ export interface WrongByte {
  * initial value `start`. Returns "checksum" if the corrupt byte is in the checksum itself, and
  * undefined if no single byte can be identified.
  */
-export function findWrongByte(
+export function findCorruptByte(
   bytes: Uint8Array,
   stored: number,
   start = 0,
-): WrongByte | "checksum" | undefined {
+): CorruptByte | "checksum" | undefined {
   if (bytes.length > LENGTH_MAX) return undefined;
   let difference = (crc32(bytes, start) ^ stored) >>> 0;
   if ([0, 8, 16, 24].some((shift) => (difference & ~(0xff << shift)) === 0)) return "checksum";
-  let found: WrongByte | undefined;
+  let found: CorruptByte | undefined;
   for (let at = bytes.length - 1; at >= 0; at--) {
     const value = valueByTop[difference >>> 24] as number;
     const before = (difference ^ (effects[value] as number)) >>> 0;

@@ -7,7 +7,7 @@
  *   04 undefined, 05 null, 7f maxKey, 02 minKey   nothing
  *   10 numbers      the largest double that is not above the value, as 8 sortable bytes; then 00,
  *                   or, if the value is above that double, 01 and its decimal digits
- *   15 strings      UTF-8, escaped and terminated as by keyBytes()
+ *   15 strings      UTF-8, escaped and terminated as by encodeKeyBytes()
  *   20 documents    for each field the class of its value, its name, the rest of the value; 00
  *   25 arrays       for each element its key; 00
  *   30 binary       length u32, subtype, bytes
@@ -21,7 +21,7 @@
  * order. Equal values, such as 5, 5.0 and Decimal 5.00, have equal keys.
  */
 import type { Key } from "../base/key.ts";
-import { keyBytes, keyFromBytes, keyText, keyU32, keyU8 } from "../base/key.ts";
+import { encodeKeyBytes, keyFromBytes, encodeKeyText, keyU32, keyU8 } from "../base/key.ts";
 import { countWorkForBytes, countWork } from "../base/work-meter.ts";
 import { readDecimal } from "./decimal.ts";
 import type { FiniteDecimal } from "./decimal.ts";
@@ -115,7 +115,7 @@ export function orderedKeyOfRaw(raw: RawValue): Key {
   const { bytes, type, at } = raw;
   switch (type) {
     case bsonTypes.string:
-      return stringStart + keyBytes(bytes.toString("latin1", at + 4, raw.end - 1));
+      return stringStart + encodeKeyBytes(bytes.toString("latin1", at + 4, raw.end - 1));
     case bsonTypes.int32:
       return numberStart + doubleKey(bytes.readInt32LE(at)) + exact;
     case bsonTypes.double:
@@ -134,7 +134,7 @@ export function orderedKey(value: BsonValue): Key {
       return numberStart + doubleKey(value) + exact;
     case "string":
       countWorkForBytes(value.length);
-      return stringStart + keyText(value);
+      return stringStart + encodeKeyText(value);
     case "boolean":
       return keyU8(typeClasses.boolean) + keyU8(value ? 1 : 0);
     case "bigint":
@@ -154,7 +154,7 @@ function objectKey(value: Exclude<BsonValue, null | number | string | boolean | 
   if (value instanceof BsonDate) return keyU8(typeClasses.date) + dateKey(value.ms);
   if (value instanceof Double) return numberStart + doubleKey(value.value) + exact;
   if (value instanceof Decimal128) return numberStart + decimalKey(value);
-  if (value instanceof BsonSymbol) return stringStart + keyText(value.text);
+  if (value instanceof BsonSymbol) return stringStart + encodeKeyText(value.text);
   if (value instanceof BsonSingleton) return keyU8(typeClasses[value.name]);
   return rareKey(value);
 }
@@ -169,15 +169,15 @@ function rareKey(value: Binary | Timestamp | BsonRegex | Code | DbPointer): Key 
     return keyU8(typeClasses.timestamp) + keyU32(value.seconds) + keyU32(value.increment);
   }
   if (value instanceof BsonRegex) {
-    return keyU8(typeClasses.regex) + keyText(value.pattern) + keyText(value.options);
+    return keyU8(typeClasses.regex) + encodeKeyText(value.pattern) + encodeKeyText(value.options);
   }
   if (value instanceof Code) {
     const { code, scope } = value;
-    if (scope === undefined) return keyU8(typeClasses.code) + keyText(code);
-    return keyU8(typeClasses.codeWithScope) + keyText(code) + documentKey(scope);
+    if (scope === undefined) return keyU8(typeClasses.code) + encodeKeyText(code);
+    return keyU8(typeClasses.codeWithScope) + encodeKeyText(code) + documentKey(scope);
   }
   const { collection, id } = value;
-  return keyU8(typeClasses.dbPointer) + keyText(collection) + orderedKey(id);
+  return keyU8(typeClasses.dbPointer) + encodeKeyText(collection) + orderedKey(id);
 }
 
 function documentKey(document: BsonDocument): Key {
@@ -189,7 +189,7 @@ function documentKey(document: BsonDocument): Key {
 
 /** Builds one field's part of a document key from the field's name and the key of its value. */
 export function orderedKeyOfField(name: string, valueKey: Key): Key {
-  return valueKey.slice(0, 1) + keyText(name) + valueKey.slice(1);
+  return valueKey.slice(0, 1) + encodeKeyText(name) + valueKey.slice(1);
 }
 
 /** Builds the key of an array or document from the keys of its elements or fields. */

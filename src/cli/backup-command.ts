@@ -4,7 +4,7 @@ import { exitCodes } from "../server/exit-codes.ts";
 import type { FileBackupOptions } from "./backup/make-backup.ts";
 import { reportDataError } from "./data-error.ts";
 import { urlWithoutCredentials } from "./http-target.ts";
-import { tuneForBulk } from "./tune-for-bulk.ts";
+import { tuneGcForBulkTransfer } from "./tune-for-bulk.ts";
 
 const help = `
 The backup is a single file if <to> ends with .backup or is - (standard output), or if
@@ -23,7 +23,7 @@ export function backupCommand(): Command {
     .addHelpText("after", help)
     .exitOverride()
     .action(async (from: string, to: string, { since }: { readonly since?: string }) => {
-      tuneForBulk();
+      tuneGcForBulkTransfer();
       process.exitCode = await backup({ from, to, since });
     });
 }

@@ -7,7 +7,7 @@ import { RealDisk } from "../ports/real-disk.ts";
 import { parseDuration, parseSize } from "../server/config/units.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { BenchOptions, BenchProfile } from "./bench/bench-options.ts";
-import { benchOptions, benchProfiles } from "./bench/bench-options.ts";
+import { resolveBenchOptions, benchProfiles } from "./bench/bench-options.ts";
 import { formatProgress, formatResult, isCleanRun } from "./bench/bench-result.ts";
 import { measurementNames } from "./bench/measurements.ts";
 import type { MeasurementName } from "./bench/measurements.ts";
@@ -46,7 +46,10 @@ export function benchCommand(): Command {
   command.addCommand(shardsCommand());
   return command.action(async (profile: BenchProfile, given: Readonly<Record<string, unknown>>) => {
     process.exit(
-      await bench(benchOptions(profile, benchOverridesFromFlags(given)), given["json"] === true),
+      await bench(
+        resolveBenchOptions(profile, benchOverridesFromFlags(given)),
+        given["json"] === true,
+      ),
     );
   });
 }

@@ -77,9 +77,9 @@ function changeCommand(action: ShardAction, description: string): Command {
         const change = () => remote.changeShards(url, action, wanted);
         const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
         const clock = new RealClock();
-        const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
+        const waiting = { read: () => remote.fetchShardsStatus(url), clock, tell, again: change };
         const isOfOne = "topic" in wanted || "bucket" in wanted;
-        const moved = isOfOne ? remote.waitForTopicMove : remote.waitForMoves;
+        const moved = isOfOne ? remote.waitForTopicMove : remote.waitForShardMoves;
         const begun = await change();
         const status = wait ? await moved(waiting) : begun;
         process.stdout.write(`${remote.formatShardsStatus(status)}\n`);
@@ -105,7 +105,7 @@ function tryCommand(): Command {
     .exitOverride()
     .action(
       withErrorExit(async (given: Readonly<Record<string, string>>) => {
-        const { tryCluster } = await import("./cluster/try-cluster.ts");
+        const { runTrialCluster: tryCluster } = await import("./cluster/try-cluster.ts");
         const { grpcPort, httpPort, respPort, clusterName } = given;
         const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
         const flags = clusterName === undefined ? [] : [`--cluster-name=${clusterName}`];
@@ -175,7 +175,7 @@ function rebuildCommand(): Command {
   }
   return command.action(
     withErrorExit(async ({ yes, ...options }: Record<string, unknown>) => {
-      const { serverConfig } = await import("../server/config/server-config.ts");
+      const { buildServerConfig: serverConfig } = await import("../server/config/server-config.ts");
       const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
       const config = serverConfig(readSettings(sourcesOf(options)).values);
       process.stdout.write(`${(await rebuildCluster(config, yes === true)).join("\n")}\n`);

@@ -3,7 +3,7 @@
  * problem.
  */
 import type { Command } from "commander";
-import { safeLine } from "./shell/safe-text.ts";
+import { escapeTerminalLine } from "./shell/safe-text.ts";
 
 /** Patterns for Commander's error messages, with their replacements. */
 const messageRewrites: readonly (readonly [RegExp, string])[] = [
@@ -28,7 +28,7 @@ export function formatUsageError(text: string): string {
   const [, said = text, hint] = parts.exec(text) ?? [];
   const known = messageRewrites.find(([pattern]) => pattern.test(said));
   const message = known === undefined ? said : said.replace(...known).replace(/\.$/, "");
-  return `cronosdb: ${safeLine(message)}${hint === undefined ? "" : `: did you mean ${hint}?`}\n`;
+  return `cronosdb: ${escapeTerminalLine(message)}${hint === undefined ? "" : `: did you mean ${hint}?`}\n`;
 }
 
 /** Makes a command and its subcommands format their errors with formatUsageError(). */

@@ -25,7 +25,7 @@ export function completionCommand({ machine }: CommandHost): Command {
 }
 
 /** Creates the hidden command that the completion scripts run when the user presses Tab. */
-export function candidatesCommand({ machine }: CommandHost, program: Command): Command {
+export function completionCandidatesCommand({ machine }: CommandHost, program: Command): Command {
   return new Command("candidates").argument("[words...]").action(async (args: string[]) => {
     const { completeArguments } = await import("./shell/complete-arguments.ts");
     const found = await completeArguments(machine, program, args);

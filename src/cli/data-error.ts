@@ -1,12 +1,12 @@
 /** Reports the errors of commands that operate on a data directory. */
 import { isCronosError, toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
-import { noAccessError } from "../ports/no-access.ts";
+import { fileOwnershipError } from "../ports/no-access.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 
 /** Returns the error to print, which names the directory's owner if that is another account. */
 export async function toDataDirectoryError(thrown: unknown, dataDir: string): Promise<CronosError> {
-  return (await noAccessError(thrown, dataDir)) ?? toCronosError(thrown);
+  return (await fileOwnershipError(thrown, dataDir)) ?? toCronosError(thrown);
 }
 
 const userErrorCodes = ["NOT_FOUND", "ALREADY_EXISTS", "INVALID_ARGUMENT"] as const;

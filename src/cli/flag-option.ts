@@ -4,7 +4,7 @@ import { settingDeclarations, environmentVariableName } from "../server/config/d
 import type { SettingName } from "../server/config/declaration.ts";
 import type { Setting } from "../server/config/setting.ts";
 
-export function flagOption(name: SettingName): Option {
+export function createSettingFlag(name: SettingName): Option {
   const { form, help, default: initial, unnamed }: Setting = settingDeclarations[name];
   const isSwitch = form === "";
   const value = unnamed === undefined ? `<${form}>` : `[${form}]`;

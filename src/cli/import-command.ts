@@ -9,7 +9,7 @@ import type { RedisTransferFlags } from "./transfer/redis-links.ts";
 import { runImport } from "./transfer/run-lazily.ts";
 import { importTableCommand } from "./transfer/table-commands.ts";
 import { choiceOption, transferSubcommand, resumeHelp } from "./transfer/transfer-options.ts";
-import { tuneForBulk } from "./tune-for-bulk.ts";
+import { tuneGcForBulkTransfer } from "./tune-for-bulk.ts";
 
 export function importCommand(): Command {
   return new Command("import")
@@ -41,7 +41,7 @@ function influxCommand(): Command {
     .addOption(choiceOption("--precision <unit>", "Timestamp unit of the file", precisions))
     .action(async (source: string, given: InfluxImportFlags) => {
       const { importInflux } = await import("./transfer/import-influx.ts");
-      tuneForBulk();
+      tuneGcForBulkTransfer();
       const scope = { data: "points", name: given.db } as const;
       const about = { what: "points", format: "influx", source, given, scope };
       process.exitCode = await runImport(about, (tally) => {

@@ -22,7 +22,7 @@ export function inspectCommand(): Command {
 async function inspect(dataDir: string, isJson: boolean): Promise<number> {
   const [
     { inspectData },
-    { formatReport, reportJson },
+    { formatReport, formatReportAsJson: reportJson },
     { RealDisk },
     lmdb,
     verify,

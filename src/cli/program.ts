@@ -8,7 +8,7 @@ import { backupCommand } from "./backup-command.ts";
 import { benchCommand } from "./bench-command.ts";
 import { clusterCommand } from "./cluster-command.ts";
 import { configureErrorOutput } from "./command-errors.ts";
-import { candidatesCommand, completionCommand } from "./completion-command.ts";
+import { completionCandidatesCommand, completionCommand } from "./completion-command.ts";
 import { exportCommand } from "./export-command.ts";
 import { healthCommand } from "./health-command.ts";
 import { importCommand } from "./import-command.ts";
@@ -69,7 +69,7 @@ export function createProgram(version: string, host: CommandHost, launch?: Launc
     .addCommand(inspectCommand())
     .addCommand(repairCommand())
     .addCommand(resetPasswordCommand())
-    .addCommand(candidatesCommand(host, program), { hidden: true });
+    .addCommand(completionCandidatesCommand(host, program), { hidden: true });
   configureErrorOutput(program);
   return program;
 }

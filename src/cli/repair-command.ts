@@ -23,7 +23,7 @@ export function repairCommand(): Command {
 
 /** Repairs a data directory. Without `acceptLoss`, repairs that lose data are only reported. */
 export async function repairDirectory(dataDir: string, acceptLoss: boolean): Promise<RepairReport> {
-  const [{ repairData }, node, { realRepairParts: realParts }] = await Promise.all([
+  const [{ repairData }, node, { createRepairDependencies: realParts }] = await Promise.all([
     import("./repair/repair-data.ts"),
     import("./repair/repair-node.ts"),
     import("./repair/real-parts.ts"),
@@ -40,7 +40,7 @@ async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
     let lines = print(report, acceptLoss);
     if (report.lost.length > 0 && !acceptLoss) return exitCodes.fault;
     const { repairDuplicateIds } = await import("./repair/repair-duplicate-ids.ts");
-    const { realRepairParts: realParts } = await import("./repair/real-parts.ts");
+    const { createRepairDependencies: realParts } = await import("./repair/real-parts.ts");
     const repaired = await repairDuplicateIds(dataDir, realParts());
     lines += print({ repaired, lost: [] }, acceptLoss);
     if (lines === 0) process.stdout.write("Nothing to repair\n");

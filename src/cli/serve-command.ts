@@ -27,7 +27,7 @@ async function serve(sources: SettingSources, launch: LaunchOptions | undefined)
   try {
     const read = (): SettingValues => rereadSettings(sources).values;
     const loadParts = async () => {
-      const { serverParts } = await import("../server/server-parts.ts");
+      const { createServerDependencies: serverParts } = await import("../server/server-parts.ts");
       return { ...serverParts(), consoleFolder, leaseProgram };
     };
     if (process.env[shardEnvironmentVariable] !== undefined) {

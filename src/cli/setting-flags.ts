@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import type { SettingName } from "../server/config/declaration.ts";
 import type { SettingSources } from "../server/config/read-settings.ts";
-import { flagOption } from "./flag-option.ts";
+import { createSettingFlag } from "./flag-option.ts";
 
 /** Returns a function that turns the parsed options into the sources of the settings. */
 export function addSettingFlags(command: Command, names: readonly SettingName[]) {
@@ -11,7 +11,7 @@ export function addSettingFlags(command: Command, names: readonly SettingName[])
     .addHelpText("after", "\nFlags override environment variables, which override the file.");
   const optionNames = new Map<string, SettingName>();
   for (const name of names) {
-    const option = flagOption(name);
+    const option = createSettingFlag(name);
     optionNames.set(option.attributeName(), name);
     command.addOption(option);
   }

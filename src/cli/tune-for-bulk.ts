@@ -6,6 +6,6 @@ import { setFlagsFromString } from "node:v8";
  * collections constantly. Running them incrementally takes a third of the command's CPU time away
  * from a server on the same machine. The resulting short pauses do not matter in a batch command.
  */
-export function tuneForBulk(): void {
+export function tuneGcForBulkTransfer(): void {
   setFlagsFromString("--no-incremental-marking");
 }

@@ -1,7 +1,7 @@
 /**
  * Determines which data a call accesses, so that the call can go to the shard that owns the data.
  */
-import { keySlot } from "../base/crc16.ts";
+import { hashSlotOfKey } from "../base/crc16.ts";
 import { fieldOf } from "../engine/operations/operation.ts";
 import { operationsByName } from "../engine/operations/table.ts";
 import { tryOrUndefined } from "../base/or-undefined.ts";
@@ -38,7 +38,7 @@ export function targetOfCall(request: DataRequest): CallTarget | undefined {
   }
   const reach = fieldOf(operationsByName.get(operation), "reach");
   if (reach !== "key" && reach !== "keys") return undefined;
-  return keySlot(first?.bytes ?? Buffer.from(first?.text ?? ""));
+  return hashSlotOfKey(first?.bytes ?? Buffer.from(first?.text ?? ""));
 }
 
 /**

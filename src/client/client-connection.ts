@@ -8,19 +8,19 @@ import type { ShardLookupTarget, ShardLocations } from "../engine/parts/shard-lo
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import { errorFromStatus, toServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { Credentials } from "./credentials.ts";
-import { channelOf, EnvelopeChannel } from "./envelope-channel.ts";
-import type { Exchange } from "./exchange.ts";
-import { OwnerRoutes } from "./owner-routes.ts";
+import { envelopeChannelOf, EnvelopeChannel } from "./envelope-channel.ts";
+import type { ClientExchange } from "./exchange.ts";
+import { DirectRoutes } from "./owner-routes.ts";
 import { PendingCalls } from "./pending-calls.ts";
-import { channelTls, explainTlsFailure } from "./tls-credentials.ts";
+import { createChannelTls, explainTlsFailure } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { parseServerAddresses } from "./server-addresses.ts";
 import { ServerChannel } from "./server-channel.ts";
-import { callOnce } from "./unary-call.ts";
+import { attemptUnaryCall } from "./unary-call.ts";
 
 /** The maximum number of bytes in flight on a stream before the server must wait. */
 const receiveWindowBytes = 8 * 1024 * 1024;
@@ -53,7 +53,7 @@ export interface ClientConnectionOptions extends Credentials {
 export interface ClientConnection {
   readonly channel: ServerChannel;
   /** The direct routes to shards, or undefined if direct routing is disabled. */
-  readonly routes: OwnerRoutes | undefined;
+  readonly routes: DirectRoutes | undefined;
   readonly clock: Clock;
   readonly retryMs: number;
   readonly publishRetryMs: number;
@@ -61,7 +61,7 @@ export interface ClientConnection {
    * The open exchanges (streams that each carry many calls), including those to servers that the
    * client no longer uses.
    */
-  readonly exchanges: ReadonlySet<Exchange>;
+  readonly exchanges: ReadonlySet<ClientExchange>;
   readonly pending: PendingCalls;
   readonly waits: Set<AbortController>;
 }
@@ -76,11 +76,11 @@ export function openClientConnection(
   const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
   // Publishes are retried even with one address, so that a server restart does not lose jobs.
   const publishRetryMs = options.retryMs ?? retryMsDefault;
-  const exchanges = new Set<Exchange>();
-  const secured = new Map(addresses.map((address) => [address, channelTls(address, tls)]));
+  const exchanges = new Set<ClientExchange>();
+  const secured = new Map(addresses.map((address) => [address, createChannelTls(address, tls)]));
   const clock = new RealClock();
   const open = (address: string): Client => {
-    const { credentials, servername } = secured.get(address) ?? channelTls(address, tls);
+    const { credentials, servername } = secured.get(address) ?? createChannelTls(address, tls);
     const settings = {
       "grpc.max_receive_message_length": -1,
       "grpc.max_send_message_length": -1,
@@ -109,7 +109,7 @@ export function openClientConnection(
   const metadata = authorization(options);
   const routing = { clock, addresses, open, home: () => channel.client };
   const locate = locatorOver(channel, metadata);
-  const routes = options.direct === false ? undefined : new OwnerRoutes({ ...routing, locate });
+  const routes = options.direct === false ? undefined : new DirectRoutes({ ...routing, locate });
   return { connection: { ...parts, routes }, metadata };
 }
 
@@ -147,9 +147,14 @@ function locatorOver(channel: ServerChannel, metadata: Metadata) {
   return async (wanted: readonly ShardLookupTarget[], signal: AbortSignal) => {
     const { client } = channel;
     const method = findRpcMethod("DataService", "Locate");
-    const request = { arguments: wanted.map(encodeData) };
-    const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
-    if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
+    const request = { arguments: wanted.map(encodeDataValue) };
+    const outcome = await attemptUnaryCall(envelopeChannelOf(client), {
+      method,
+      request,
+      metadata,
+      signal,
+    });
+    if ("answer" in outcome) return decodeDataValue(outcome.answer) as ShardLocations | undefined;
     // Report the failure to the channel so that it can fail over. This may be the only call on the
     // main connection.
     channel.recordStatus(client, outcome.failure.code);

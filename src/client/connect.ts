@@ -27,16 +27,21 @@ import { withJobs } from "../jobs/with-jobs.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { AckStreams } from "./remote-acks.ts";
-import { ConnectionWarnings } from "./connection-warnings.ts";
+import { AckStreamPool } from "./remote-acks.ts";
+import { ConnectionLossReporter } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
-import { RemoteCalls } from "./remote-calls.ts";
-import { homeNamespace, remoteNamespace, remoteNamespaces, remoteWaits } from "./remote-data.ts";
+import { RpcClient } from "./remote-calls.ts";
+import {
+  homeNamespace,
+  createRemoteKeysAndMap,
+  createRemoteNamespacesApi,
+  createRemoteKeyWaits,
+} from "./remote-data.ts";
 import { RemoteDocuments } from "./remote-documents.ts";
 import type { OpenWatches } from "./remote-documents.ts";
-import { remoteEvents } from "./remote-events.ts";
+import { createRemoteEventsApi } from "./remote-events.ts";
 import type { RemoteConsumers } from "./remote-events.ts";
-import { remoteSeries } from "./remote-series.ts";
+import { createRemoteSeries } from "./remote-series.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 import { RemoteTransactionStream } from "./remote-transaction.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
@@ -117,22 +122,22 @@ const warn = (message: string): void => process.emitWarning(message, "CronosDB")
 
 /** The subscriptions and workers of a connection. */
 class Consumers {
-  readonly #acks: AckStreams;
-  readonly #calls: RemoteCalls;
+  readonly #acks: AckStreamPool;
+  readonly #calls: RpcClient;
   readonly #clock: Clock;
-  readonly #connection: ConnectionWarnings;
+  readonly #connection: ConnectionLossReporter;
   readonly #subscriptions = new Set<RemoteSubscription>();
   readonly #workers = new Set<Worker>();
 
-  constructor(calls: RemoteCalls, clock: Clock) {
-    this.#acks = new AckStreams(calls);
+  constructor(calls: RpcClient, clock: Clock) {
+    this.#acks = new AckStreamPool(calls);
     this.#calls = calls;
-    this.#connection = new ConnectionWarnings(calls, warn);
+    this.#connection = new ConnectionLossReporter(calls, warn);
     this.#clock = clock;
   }
 
   /** Returns subscribe() and work() for the namespace of `calls`. */
-  forNamespace(calls: RemoteCalls): RemoteConsumers {
+  forNamespace(calls: RpcClient): RemoteConsumers {
     const clock = this.#clock;
     const subscribe = (options: SubscribeOptions, handlers: number): RemoteSubscription => {
       const ended = (each: RemoteSubscription): void => void this.#subscriptions.delete(each);
@@ -176,7 +181,7 @@ class Consumers {
   }
 }
 
-function transactOver(calls: RemoteCalls, consumers: Consumers, clock: Clock): AsyncTransact {
+function transactOver(calls: RpcClient, consumers: Consumers, clock: Clock): AsyncTransact {
   const onAnswered = (deliveryIds: readonly string[]): void => consumers.markSettled(deliveryIds);
   return createAsyncTransact(() => {
     let stream: RemoteTransactionStream | undefined;
@@ -199,14 +204,14 @@ export async function connect(
   options: ConnectOptions = {},
 ): Promise<RemoteDatabase> {
   checkShape(connectOptions, options, "connect() options");
-  const calls = RemoteCalls.to(address, options);
+  const calls = RpcClient.to(address, options);
   const timeoutMsDefault = calls.hasSeveralAddresses
     ? clusterConnectTimeoutMsDefault
     : connectTimeoutMsDefault;
   const { timeoutMs = timeoutMsDefault, clock = new RealClock(), tls = false } = options;
   const consumers = new Consumers(calls, clock);
-  const eventsOver = (scoped: RemoteCalls): EventsApi => {
-    return remoteEvents(scoped, consumers.forNamespace(scoped), clock);
+  const eventsOver = (scoped: RpcClient): EventsApi => {
+    return createRemoteEventsApi(scoped, consumers.forNamespace(scoped), clock);
   };
   const watches: OpenWatches = new Set();
   const bucketsOver = (name: string) => {
@@ -214,7 +219,7 @@ export async function connect(
     return <T extends object>(bucket: string): BucketApi<T> => createBucketApi<T>(source, bucket);
   };
   const namespace = (name: string): CoreNamespace => ({
-    ...remoteNamespace(calls, name, remoteWaits(calls, clock)),
+    ...createRemoteKeysAndMap(calls, name, createRemoteKeyWaits(calls, clock)),
     events: eventsOver(calls.inNamespace(name)),
     bucket: bucketsOver(name),
   });
@@ -234,12 +239,12 @@ export async function connect(
   const members = withDatabaseArgumentChecks({
     clock: new SystemDatabaseClock(clock),
     events: eventsOver(calls),
-    keys: remoteNamespace(calls, homeNamespace, remoteWaits(calls, clock)).keys,
-    namespaces: remoteNamespaces(calls),
+    keys: createRemoteKeysAndMap(calls, homeNamespace, createRemoteKeyWaits(calls, clock)).keys,
+    namespaces: createRemoteNamespacesApi(calls),
     namespace,
     bucket: bucketsOver(homeNamespace),
-    zmap: (name = homeNamespace) => remoteNamespace(calls, name).zmap,
-    series: (name) => createSeriesApi(remoteSeries(calls), name),
+    zmap: (name = homeNamespace) => createRemoteKeysAndMap(calls, name).zmap,
+    series: (name) => createSeriesApi(createRemoteSeries(calls), name),
     close,
     [Symbol.asyncDispose]: close,
   });

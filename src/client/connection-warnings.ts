@@ -4,7 +4,7 @@
  */
 import type { CronosError } from "../base/errors.ts";
 
-export class ConnectionWarnings {
+export class ConnectionLossReporter {
   readonly #server: { readonly address: string };
   readonly #warn: (message: string) => void;
   #isLost = false;

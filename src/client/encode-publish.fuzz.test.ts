@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { EventMessage } from "../protocols/grpc/messages/messages.ts";
-import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
 import { encodePublish, eventValidationError } from "./encode-publish.ts";
 
 const now = Date.UTC(2026, 0, 1);
@@ -16,7 +16,7 @@ const input = fc.record({
 });
 
 test("protobufjs decodes the output of encodePublish to the original events", () => {
-  const codec = messageDefinition("PublishBatchRequest");
+  const codec = messageCodecByName("PublishBatchRequest");
   fc.assert(
     fc.property(fc.array(input, { maxLength: 5 }), fc.boolean(), (events, allow) => {
       const message = codec.deserialize(encodePublish(events, { allowDuplicate: allow, now }));
@@ -36,7 +36,7 @@ test("protobufjs decodes the output of encodePublish to the original events", ()
 test("encodePublish encodes an invalid event as an empty event at the same position", () => {
   const event = { topic: "t", id: "a", at: 5, payload: "x" };
   const wrong = { ...event, at: 1.5 };
-  const codec = messageDefinition("PublishBatchRequest");
+  const codec = messageCodecByName("PublishBatchRequest");
   const inSeconds = { ...event, at: 1_767_225_600 };
   const batch = [event, wrong, inSeconds, { ...event, id: "b" }];
   const options = { allowDuplicate: false, now };

@@ -11,7 +11,7 @@
 import type { CronosError } from "../base/errors.ts";
 import { isCronosError } from "../base/errors.ts";
 import { keyU48Max } from "../base/key.ts";
-import { varintSize, wireBytes, writeVarint } from "../base/protobuf.ts";
+import { varintSize, WIRE_TYPE_BYTES, writeVarint } from "../base/protobuf.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/events-api.ts";
 import { encodePublishOptions } from "../engine/events/publish-options.ts";
 import { EventEncoder, withAbsoluteTime } from "../models/events/messages/event-encoder.ts";
@@ -19,9 +19,9 @@ import { eventErrorNumber } from "../models/events/messages/event-error.ts";
 import { EventList } from "../models/events/messages/event-list.ts";
 import { looksLikeSeconds } from "../models/events/messages/time-in-seconds.ts";
 import { canAddTrace, encodeTraceMetaEntries } from "../models/events/messages/trace-meta.ts";
-import { activeTrace } from "../ports/trace-context.ts";
+import { activeTraceFields } from "../ports/trace-context.ts";
 
-const eventTag = (1 << 3) | wireBytes;
+const eventTag = (1 << 3) | WIRE_TYPE_BYTES;
 
 /** All calls can share one encoder, because encoding is synchronous. */
 const encoder = new EventEncoder();
@@ -41,7 +41,7 @@ export function encodePublish(
   encoder.reset();
   // The client adds the trace context, so that it reaches consumers even if the server does not
   // trace.
-  const trace = activeTrace();
+  const trace = activeTraceFields();
   const entries = trace && encodeTraceMetaEntries(trace);
   const ends = new Float64Array(events.length);
   const optionField = encodePublishOptions(options);
@@ -86,8 +86,8 @@ function addTraceAt(start: number, entries: Buffer): void {
 }
 
 /** Returns a valid event's `meta` plus the trace context that encodePublish() would add. */
-export function tracedMeta(event: AnyEventInput): AnyEventInput["meta"] {
-  const trace = activeTrace();
+export function metaWithTraceContext(event: AnyEventInput): AnyEventInput["meta"] {
+  const trace = activeTraceFields();
   if (trace === undefined) return event.meta;
   encoder.reset();
   const { topic, id, payload, meta = {}, priority = 0 } = event;

@@ -8,7 +8,7 @@ import type { Clock } from "../ports/clock.ts";
 import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
 import { processTokenHeader } from "../protocols/grpc/messages/direct-calls.ts";
 import type { ChannelCall } from "./enveloped-call.ts";
-import { Exchange } from "./exchange.ts";
+import { ClientExchange } from "./exchange.ts";
 
 /** Bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
 const bulkRpcPattern = /\/(?:Replay|QuerySeries|StreamSeries)$/;
@@ -18,14 +18,14 @@ export interface EnvelopeChannelOptions {
   readonly settings: ChannelOptions;
   readonly clock: Clock;
   /** The set in which the channel registers each exchange until the exchange ends. */
-  readonly exchanges: Set<Exchange>;
+  readonly exchanges: Set<ClientExchange>;
 }
 
 export class EnvelopeChannel extends Channel {
   /** The token that identifies which process of a sharded server this channel last connected to. */
   token: string | undefined;
   readonly #options: EnvelopeChannelOptions;
-  #exchange: Exchange | undefined;
+  #exchange: ClientExchange | undefined;
   /**
    * Whether the server cannot multiplex calls. Reset on reconnecting, as it may have been upgraded.
    */
@@ -81,7 +81,7 @@ export class EnvelopeChannel extends Channel {
     if (this.#isUnsupported || bulkRpcPattern.test(path)) return this.#plainCall(path);
     if (this.#exchange?.isOpen !== true) {
       const { clock, exchanges } = this.#options;
-      this.#exchange = new Exchange({
+      this.#exchange = new ClientExchange({
         clock,
         onAccepted: (headers) => this.#accepted(headers),
         onEnded: (ended) => exchanges.delete(ended),
@@ -108,6 +108,6 @@ export class EnvelopeChannel extends Channel {
   }
 }
 
-export function channelOf(client: Client): EnvelopeChannel {
+export function envelopeChannelOf(client: Client): EnvelopeChannel {
   return client.getChannel() as EnvelopeChannel;
 }

@@ -14,7 +14,7 @@ import {
   requestBytesMax,
 } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
-import type { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
+import type { EnvelopeOutbox } from "../protocols/grpc/envelopes/outbox.ts";
 
 export type ChannelCall = experimental.CallStream;
 export type CallListener = Parameters<ChannelCall["start"]>[1];
@@ -24,14 +24,14 @@ type SendContext = Parameters<ChannelCall["sendMessageWithContext"]>[0];
 const MESSAGE_BYTES_MAX = requestBytesMax - 1024;
 
 /** Returns an error message if the request is too large to send. */
-export function requestSizeProblem({ length }: Buffer): string | undefined {
+export function oversizedRequestMessage({ length }: Buffer): string | undefined {
   if (length <= MESSAGE_BYTES_MAX) return undefined;
   return `Request of ${length} bytes is larger than maximum size ${MESSAGE_BYTES_MAX}: split it`;
 }
 
 /** The exchange (a stream shared by many calls) that carries a call. */
 export interface ParentExchange {
-  readonly outbox: Pick<Outbox, "add">;
+  readonly outbox: Pick<EnvelopeOutbox, "add">;
   /**
    * The underlying gRPC call of the exchange, which provides the peer and authentication context.
    */
@@ -78,7 +78,7 @@ export class EnvelopedCall implements ChannelCall {
 
   sendMessageWithContext(context: SendContext, message: Buffer): void {
     if (this.#plain !== undefined) return this.#plain.sendMessageWithContext(context, message);
-    const problem = requestSizeProblem(message);
+    const problem = oversizedRequestMessage(message);
     if (problem !== undefined) this.cancelWithStatus(status.RESOURCE_EXHAUSTED, problem);
     const { callback } = context;
     if (this.#status !== undefined) return callback?.();

@@ -5,9 +5,9 @@ import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
 import type { ResultsApi } from "../engine/events/results-api.ts";
 import { connect } from "./connect.ts";
-import { eventCalls } from "./event-calls.ts";
+import { createEventCalls } from "./event-calls.ts";
 import type { EventCalls } from "./event-calls.ts";
-import { RemoteCalls } from "./remote-calls.ts";
+import { RpcClient } from "./remote-calls.ts";
 
 const hello = { topic: "t", id: "a", at: 5, payload: Buffer.from("Hello"), meta: { k: "v" } };
 const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };
@@ -86,9 +86,9 @@ test("eventCalls() without rpcs use DataService, with the same results and check
   const names = { isCommand: () => true, isCategory: () => true };
   await database.users.change("ann", ["on", ">p", "+@all", "~orders", "ns:shop"], names);
   await database.namespaces.create("shop");
-  const connection = RemoteCalls.to(address, { username: "ann", password: "p" });
+  const connection = RpcClient.to(address, { username: "ann", password: "p" });
   t.after(() => connection.close());
-  const remote = eventCalls(connection.inNamespace("shop"), {});
+  const remote = createEventCalls(connection.inNamespace("shop"), {});
   const local = database.namespace("shop").events;
   await local.publishBatch([{ ...hello, topic: "orders" }, hello]);
   await remote.pauseGroup("g", "orders", true);

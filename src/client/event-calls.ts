@@ -55,8 +55,8 @@ import type {
   SchedulerStatusMessage,
 } from "../protocols/grpc/messages/messages.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
-import { remoteCall } from "./remote-data.ts";
+import type { RpcClient } from "./remote-calls.ts";
+import { createRemoteOperation } from "./remote-data.ts";
 
 /**
  * The operations that are hand-written, because they take several messages or are on the hot path.
@@ -259,19 +259,19 @@ const rows: Rows = {
 };
 
 /** Creates a function for each event operation that runs the operation on the server. */
-export function eventCalls(calls: RemoteCalls, rpcs: Rows = rows): EventCalls {
+export function createEventCalls(calls: RpcClient, rpcs: Rows = rows): EventCalls {
   const place = { calls, namespace: calls.namespace };
   const functions = Object.entries(plainDataEventOperations).map(([name, operation]) => {
     const row: Row<never, unknown> | undefined = rpcs[name as keyof Rows];
     if (row !== undefined) return [name, callOf(calls, row)] as const;
-    const run = remoteCall(`events.${name}`, operation);
+    const run = createRemoteOperation(`events.${name}`, operation);
     return [name, (...args: unknown[]) => run(place, args)] as const;
   });
   // The cast is safe: the compiler checks that the table of operations lists every function.
   return Object.fromEntries(functions) as unknown as EventCalls;
 }
 
-function callOf(calls: RemoteCalls, row: Row<never, unknown>) {
+function callOf(calls: RpcClient, row: Row<never, unknown>) {
   return async (...args: never): Promise<unknown> => {
     try {
       return row.result(await calls.call<never>(row.service, row.rpc, row.request(...args)));

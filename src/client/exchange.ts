@@ -16,37 +16,37 @@ import {
   envelopeKinds,
 } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
-import { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
+import { EnvelopeOutbox } from "../protocols/grpc/envelopes/outbox.ts";
 import { EnvelopedCall } from "./enveloped-call.ts";
 import type { ChannelCall, ParentExchange } from "./enveloped-call.ts";
 
 /** The interval of the idle check. An exchange ends after one to two intervals without calls. */
 export const EXCHANGE_IDLE_MS = 250;
 
-export interface ExchangeOptions {
+export interface ClientExchangeOptions {
   readonly clock: Clock;
   plainCall(path: string): ChannelCall;
   /** Called if the server is too old to support envelopes. */
   onUnsupported(): void;
   onAccepted?(headers: Metadata): void;
-  onEnded(exchange: Exchange): void;
+  onEnded(exchange: ClientExchange): void;
 }
 
-export class Exchange implements ParentExchange {
+export class ClientExchange implements ParentExchange {
   readonly outer: ChannelCall;
-  readonly outbox: Outbox;
+  readonly outbox: EnvelopeOutbox;
   isAccepted = false;
-  readonly #options: ExchangeOptions;
+  readonly #options: ClientExchangeOptions;
   readonly #calls = new Map<number, EnvelopedCall>();
   #lastId = 0;
   #idle: Timer | undefined;
   #state: "open" | "retired" | "ended" = "open";
 
-  constructor(options: ExchangeOptions) {
+  constructor(options: ClientExchangeOptions) {
     this.#options = options;
     const outer = options.plainCall(exchangePath);
     this.outer = outer;
-    this.outbox = new Outbox({
+    this.outbox = new EnvelopeOutbox({
       write: (message, callback) => outer.sendMessageWithContext({ callback }, message),
       onEmpty: () => this.#endIfDone(),
     });

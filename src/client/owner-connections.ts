@@ -8,7 +8,7 @@
 import type { Client } from "@grpc/grpc-js";
 import type { ShardProcess } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
-import { channelOf } from "./envelope-channel.ts";
+import { envelopeChannelOf } from "./envelope-channel.ts";
 
 const CONNECT_MS_MAX = 1_000;
 /**
@@ -17,31 +17,31 @@ const CONNECT_MS_MAX = 1_000;
  */
 const TRIES_PER_SHARD = 4;
 /** The delay before searching again for a process that was not found. */
-export const SEARCH_RETRY_MS = 30_000;
+export const PROCESS_SEARCH_RETRY_MS = 30_000;
 /** The grace period for calls in progress on a connection that is no longer needed. */
 const RETIRE_MS = 2_000;
 
-export interface OwnerConnectionsParts {
+export interface ShardConnectionsDependencies {
   readonly clock: Clock;
   /** The addresses that were passed to connect(). */
   readonly addresses: readonly string[];
   readonly open: (address: string) => Client;
 }
 
-export class OwnerConnections {
-  readonly #parts: OwnerConnectionsParts;
+export class ShardConnections {
+  readonly #parts: ShardConnectionsDependencies;
   /** The open connections, keyed by process token. */
   readonly #clients = new Map<string, Client>();
   readonly #missedAt = new Map<string, number>();
   #connecting: AbortController | undefined;
   #isClosed = false;
 
-  constructor(parts: OwnerConnectionsParts) {
+  constructor(parts: ShardConnectionsDependencies) {
     this.#parts = parts;
   }
 
   get areInUse(): boolean {
-    return [...this.#clients.values()].some((client) => channelOf(client).isInUse);
+    return [...this.#clients.values()].some((client) => envelopeChannelOf(client).isInUse);
   }
 
   get(token: string): Client | undefined {
@@ -52,7 +52,7 @@ export class OwnerConnections {
   keepOnly(tokens: ReadonlySet<string>): void {
     for (const token of this.#missedAt.keys()) if (!tokens.has(token)) this.#missedAt.delete(token);
     for (const [token, client] of this.#clients) {
-      const channel = channelOf(client);
+      const channel = envelopeChannelOf(client);
       if (tokens.has(token) && channel.isReady && channel.token === token) continue;
       this.#clients.delete(token);
       client.close();
@@ -68,7 +68,8 @@ export class OwnerConnections {
     const { clock, addresses } = this.#parts;
     const missing = new Map<string, string | undefined>();
     for (const { token, address } of wanted) {
-      const isDue = (this.#missedAt.get(token) ?? -Infinity) + SEARCH_RETRY_MS <= clock.monotonic();
+      const isDue =
+        (this.#missedAt.get(token) ?? -Infinity) + PROCESS_SEARCH_RETRY_MS <= clock.monotonic();
       if (isDue && !this.#clients.has(token)) missing.set(token, address);
     }
     const tryAt = async (address: string, goesOn: () => boolean): Promise<void> => {
@@ -99,10 +100,10 @@ export class OwnerConnections {
     const client = this.#parts.open(address);
     const connecting = (this.#connecting = new AbortController());
     const timeout = this.#parts.clock.after(CONNECT_MS_MAX, () => connecting.abort());
-    await channelOf(client).identify(connecting.signal);
+    await envelopeChannelOf(client).identify(connecting.signal);
     timeout.cancel();
     this.#connecting = undefined;
-    const { token = "" } = channelOf(client);
+    const { token = "" } = envelopeChannelOf(client);
     if (!this.#isClosed && missing.delete(token)) this.#clients.set(token, client);
     else client.close();
     return token !== "";

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { fakeProcesses } from "../../test/support/fake-processes.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { CallTarget } from "./call-target.ts";
-import { channelOf } from "./envelope-channel.ts";
-import { DIRECT_ROUTING_CALLS_MIN, OwnerRoutes } from "./owner-routes.ts";
+import { envelopeChannelOf } from "./envelope-channel.ts";
+import { DIRECT_ROUTING_CALLS_MIN, DirectRoutes } from "./owner-routes.ts";
 
 const topic = ["topic", "", "t"] as const;
 
@@ -14,7 +14,7 @@ function routed() {
   const { open, connected } = fakeProcesses({ server: tokens });
   const home = open("server");
   const server = { owner: 1, asked: 0 };
-  const routes = new OwnerRoutes({
+  const routes = new DirectRoutes({
     clock,
     open,
     addresses: ["server"],
@@ -35,7 +35,7 @@ function routed() {
   });
   const processOf = (target: CallTarget): string | undefined => {
     const client = routes.clientFor(target);
-    return client && channelOf(client).token;
+    return client && envelopeChannelOf(client).token;
   };
   const pass = async (ms: number): Promise<void> => {
     for (let step = 0; step < 10; step++) await clock.advance(ms / 10);
@@ -44,7 +44,7 @@ function routed() {
   return { routes, server, processOf, pass, connected };
 }
 
-test("OwnerRoutes connects only when busy and only to owners, and stops refreshing when idle", async () => {
+test("DirectRoutes connects only when busy and only to owners, and stops refreshing when idle", async () => {
   const { server, processOf, pass, connected } = routed();
   await pass(10_000);
   assert.deepEqual([processOf(topic), server.asked], [undefined, 0]);

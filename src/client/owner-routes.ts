@@ -19,9 +19,9 @@ import type { Timer } from "../ports/clock.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { shardOfCall } from "./call-target.ts";
 import type { CallTarget } from "./call-target.ts";
-import { channelOf } from "./envelope-channel.ts";
-import { OwnerConnections } from "./owner-connections.ts";
-import type { OwnerConnectionsParts } from "./owner-connections.ts";
+import { envelopeChannelOf } from "./envelope-channel.ts";
+import { ShardConnections } from "./owner-connections.ts";
+import type { ShardConnectionsDependencies } from "./owner-connections.ts";
 import { PendingCalls } from "./pending-calls.ts";
 
 /** The minimum number of calls that justifies opening direct connections. */
@@ -30,7 +30,7 @@ export const DIRECT_ROUTING_CALLS_MIN = 50;
 const REFRESH = { firstMs: 250, maxMs: 3_000 };
 const SWITCH_MS_MAX = 1_000;
 
-export interface OwnerRoutesParts extends OwnerConnectionsParts {
+export interface DirectRoutesDependencies extends ShardConnectionsDependencies {
   /** Returns the main connection, which carries all calls without a direct route. */
   readonly home: () => Client;
   locate(
@@ -49,7 +49,7 @@ interface RoutingTable {
   readonly clients: readonly (Client | undefined)[];
 }
 
-export class OwnerRoutes {
+export class DirectRoutes {
   /** The routable calls that are in progress. */
   readonly sent = new PendingCalls();
   /**
@@ -57,8 +57,8 @@ export class OwnerRoutes {
    * connection they could overtake earlier calls.
    */
   switching: Promise<void> | undefined;
-  readonly #parts: OwnerRoutesParts;
-  readonly #connections: OwnerConnections;
+  readonly #parts: DirectRoutesDependencies;
+  readonly #connections: ShardConnections;
   readonly #closing = new AbortController();
   readonly #wanted = new Map<string, ShardLookupTarget>();
   #usesKeys = false;
@@ -69,9 +69,9 @@ export class OwnerRoutes {
   /** The refresh timer. It stays set during a refresh, and is cleared when the client is idle. */
   #timer: Timer | undefined;
 
-  constructor(parts: OwnerRoutesParts) {
+  constructor(parts: DirectRoutesDependencies) {
     this.#parts = parts;
-    this.#connections = new OwnerConnections(parts);
+    this.#connections = new ShardConnections(parts);
   }
 
   get hasTable(): boolean {
@@ -84,7 +84,7 @@ export class OwnerRoutes {
     const client = shard === undefined ? undefined : this.#table?.clients[shard];
     if (++this.#calls >= DIRECT_ROUTING_CALLS_MIN || client !== undefined)
       this.#timer ??= this.#refreshAfter(0);
-    return client !== undefined && channelOf(client).isReady ? client : undefined;
+    return client !== undefined && envelopeChannelOf(client).isReady ? client : undefined;
   }
 
   /** Stops using a failed connection. Its calls take the main connection until the next refresh. */
@@ -136,7 +136,7 @@ export class OwnerRoutes {
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
     const home = this.#parts.home();
     const connections = this.#connections;
-    const { token: homeToken } = channelOf(home);
+    const { token: homeToken } = envelopeChannelOf(home);
     connections.keepOnly(new Set(processes.flatMap((each) => each?.token ?? [])));
     const slots = new SlotMap({ version: 0, ranges });
     const layouts = (located?.layouts ?? []).map((each) => {

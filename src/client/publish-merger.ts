@@ -10,8 +10,8 @@ import type { Clock } from "../ports/clock.ts";
 import { isTracing } from "../ports/tracing.ts";
 import { isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { PublishEachResponse, PublishResponse } from "../protocols/grpc/messages/messages.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
-import { isServerLost } from "./retries.ts";
+import type { RpcClient } from "./remote-calls.ts";
+import { isUnavailableError } from "./retries.ts";
 
 const EVENTS_MAX = 250;
 const BYTES_MAX = 256 * 1024;
@@ -32,7 +32,7 @@ interface Batch {
 }
 
 export class PublishMerger {
-  readonly #calls: Pick<RemoteCalls, "call" | "hold">;
+  readonly #calls: Pick<RpcClient, "call" | "hold">;
   readonly #clock: Clock;
   /**
    * The batches being filled. There is one per topic, as permissions, quotas and shards are per
@@ -42,7 +42,7 @@ export class PublishMerger {
   #inProgress = 0;
   #unsupportedUntil = Number.NEGATIVE_INFINITY;
 
-  constructor(calls: Pick<RemoteCalls, "call" | "hold">, clock: Clock) {
+  constructor(calls: Pick<RpcClient, "call" | "hold">, clock: Clock) {
     this.#calls = calls;
     this.#clock = clock;
   }
@@ -113,7 +113,7 @@ export class PublishMerger {
 
 /** Whether the error of a merged call is also the error of each of its publishes. */
 function appliesToAll(error: unknown): boolean {
-  if (!isCronosError(error) || isServerLost(error)) return true;
+  if (!isCronosError(error) || isUnavailableError(error)) return true;
   // Do not retry these errors event by event: a denied permission applies to the whole topic, and
   // after an unknown outcome the events would count against rate limits twice.
   return error.code === "PERMISSION_DENIED" || error.details["outcome"] === "unknown";

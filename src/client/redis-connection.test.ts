@@ -5,7 +5,12 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { respDatabase } from "../../test/support/resp-database.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { isClientActive, isErrorReply, lendClient, RedisConnection } from "./redis-connection.ts";
+import {
+  isClientActive,
+  isErrorReply,
+  wrapClientForAttempt,
+  RedisConnection,
+} from "./redis-connection.ts";
 import type { RedisClient } from "./redis-connection.ts";
 
 type ClientName = "ioredis" | "node-redis";
@@ -54,9 +59,9 @@ for (const name of ["ioredis", "node-redis"] as const) {
   });
 }
 
-test("lendClient() returns a client that throws on every call after end()", async (t) => {
+test("wrapClientForAttempt() returns a client that throws on every call after end()", async (t) => {
   const { client } = await connectionTo(t, "ioredis");
-  const { lent, end } = lendClient(client as Redis);
+  const { lent, end } = wrapClientForAttempt(client as Redis);
   const { set } = lent;
   assert.equal(await lent.set("k", "1"), "OK");
   assert.deepEqual(await lent.pipeline().get("k").exec(), [[null, "1"]]);

@@ -129,7 +129,7 @@ export class RedisConnection<
   }
 
   lend(): TransactionAttempt<Client> {
-    return lendClient(this.client);
+    return wrapClientForAttempt(this.client);
   }
 
   /**
@@ -203,7 +203,9 @@ export class RedisConnection<
  * Wraps the client for one run of a transaction function. After end(), every call throws, because
  * it would run outside the transaction or in the next transaction.
  */
-export function lendClient<Client extends RedisClient>(client: Client): TransactionAttempt<Client> {
+export function wrapClientForAttempt<Client extends RedisClient>(
+  client: Client,
+): TransactionAttempt<Client> {
   const operations = new TransactionCallTracker();
   let isOver = false;
   const lent = new Proxy(client, {

@@ -9,9 +9,9 @@ import { CronosError } from "../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../base/protobuf.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { AckResponse } from "../protocols/grpc/messages/messages.ts";
-import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
-import { channelOf } from "./envelope-channel.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
+import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
+import { envelopeChannelOf } from "./envelope-channel.ts";
+import type { RpcClient } from "./remote-calls.ts";
 import { isNotLeaderError } from "./retries.ts";
 
 /**
@@ -42,16 +42,16 @@ interface PendingAck {
 }
 
 /** Keeps one Ack stream for the main connection, and one for each direct connection to a shard. */
-export class AckStreams {
-  readonly #calls: RemoteCalls;
-  readonly #streams = new Map<Client | undefined, RemoteAcks>();
+export class AckStreamPool {
+  readonly #calls: RpcClient;
+  readonly #streams = new Map<Client | undefined, AckStream>();
 
-  constructor(calls: RemoteCalls) {
+  constructor(calls: RpcClient) {
     this.#calls = calls;
   }
 
   /** Returns the sender for the acknowledgements of a topic in the namespace of `calls`. */
-  forTopic(calls: RemoteCalls, topic: string): Pick<RemoteAcks, "send"> {
+  forTopic(calls: RpcClient, topic: string): Pick<AckStream, "send"> {
     return { send: (id, message) => this.#to(calls.ownerOf(topic)).send(id, message) };
   }
 
@@ -59,28 +59,28 @@ export class AckStreams {
     await Promise.all(Array.from(this.#streams.values(), (each) => each.close()));
   }
 
-  #to(owner: Client | undefined): RemoteAcks {
+  #to(owner: Client | undefined): AckStream {
     const known = this.#streams.get(owner);
     if (known !== undefined) return known;
     for (const [client, acks] of this.#streams) {
-      if (client === undefined || channelOf(client).isReady) continue;
+      if (client === undefined || envelopeChannelOf(client).isReady) continue;
       void acks.close();
       this.#streams.delete(client);
     }
-    const acks = new RemoteAcks(this.#calls, owner);
+    const acks = new AckStream(this.#calls, owner);
     this.#streams.set(owner, acks);
     return acks;
   }
 }
 
-export class RemoteAcks {
-  readonly #calls: RemoteCalls;
+export class AckStream {
+  readonly #calls: RpcClient;
   readonly #owner: Client | undefined;
   #stream: ClientDuplexStream<Buffer, Buffer> | undefined;
   /** The requests that await a response, in the order in which they were sent. */
   #unanswered = new Set<PendingAck>();
 
-  constructor(calls: RemoteCalls, owner?: Client) {
+  constructor(calls: RpcClient, owner?: Client) {
     this.#calls = calls;
     this.#owner = owner;
   }
@@ -155,7 +155,7 @@ function fieldsOf(message: AckMessage): readonly Buffer[] {
 /** Returns the error in an encoded AckResponse, or undefined on success. */
 function errorInResponse(bytes: Buffer): CronosError | undefined {
   if (bytes.subarray(0, answerSuccess.length).equals(answerSuccess)) return undefined;
-  const answer = messageDefinition("AckResponse").deserialize(bytes) as AckResponse;
+  const answer = messageCodecByName("AckResponse").deserialize(bytes) as AckResponse;
   const { error_code: code, error } = answer;
   const details = code === "NOT_FOUND" ? { isSettled: !answer.not_stored } : {};
   return new CronosError(isErrorCode(code) ? code : "INTERNAL", error, { details });

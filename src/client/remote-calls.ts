@@ -29,13 +29,18 @@ import type { CallTarget } from "./call-target.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
 import type { ClientConnection, ClientConnectionOptions } from "./client-connection.ts";
 import { addServerAddress } from "./connection-failure.ts";
-import { channelOf } from "./envelope-channel.ts";
-import type { OwnerRoutes } from "./owner-routes.ts";
+import { envelopeChannelOf } from "./envelope-channel.ts";
+import type { DirectRoutes } from "./owner-routes.ts";
 import type { ConnectTls } from "./connect-tls.ts";
-import { isReadOnlyCall, wasRejectedWithoutEffect, isServerLost, CallRetries } from "./retries.ts";
-import { inCallSpan, withTrace } from "./traced-calls.ts";
-import type { Rpc } from "./traced-calls.ts";
-import { callOnce } from "./unary-call.ts";
+import {
+  isReadOnlyCall,
+  wasRejectedWithoutEffect,
+  isUnavailableError,
+  CallRetries,
+} from "./retries.ts";
+import { runInClientSpan, withTraceContext } from "./traced-calls.ts";
+import type { TracedRpc } from "./traced-calls.ts";
+import { attemptUnaryCall } from "./unary-call.ts";
 import type { CallOutcome, UnaryRequest } from "./unary-call.ts";
 
 /** Maps each stream to the connection that it uses. */
@@ -54,7 +59,7 @@ export interface CallOptions {
   readonly topic?: unknown;
 }
 
-export class RemoteCalls {
+export class RpcClient {
   readonly #connection: ClientConnection;
   readonly #metadata: Metadata;
 
@@ -64,9 +69,9 @@ export class RemoteCalls {
   }
 
   /** Starts to connect to a server, or to one of several. */
-  static to(given: string | readonly string[], options: ClientConnectionOptions = {}): RemoteCalls {
+  static to(given: string | readonly string[], options: ClientConnectionOptions = {}): RpcClient {
     const { connection, metadata } = openClientConnection(given, options);
-    return new RemoteCalls(connection, metadata);
+    return new RpcClient(connection, metadata);
   }
 
   /** The namespace in which calls run. "" is the user's home namespace. */
@@ -77,10 +82,10 @@ export class RemoteCalls {
   /**
    * Returns an instance that shares this connection, and makes its calls in the given namespace.
    */
-  inNamespace(name: string): RemoteCalls {
+  inNamespace(name: string): RpcClient {
     const metadata = this.#metadata.clone();
     metadata.set(namespaceHeader, name);
-    return new RemoteCalls(this.#connection, metadata);
+    return new RpcClient(this.#connection, metadata);
   }
 
   /** Whether the client was given more than one server address. */
@@ -122,10 +127,11 @@ export class RemoteCalls {
     const rpc = { service, name };
     const { pending } = this.#connection;
     pending.release();
-    if (options.mayBlock === true) return inCallSpan(rpc, () => this.#call(rpc, request, options));
+    if (options.mayBlock === true)
+      return runInClientSpan(rpc, () => this.#call(rpc, request, options));
     pending.begin();
     try {
-      return await inCallSpan(rpc, () => this.#call<Answer>(rpc, request, options));
+      return await runInClientSpan(rpc, () => this.#call<Answer>(rpc, request, options));
     } finally {
       pending.end();
     }
@@ -158,7 +164,7 @@ export class RemoteCalls {
   }
 
   async #call<Answer>(
-    { service, name }: Rpc,
+    { service, name }: TracedRpc,
     request: object,
     options: CallOptions,
   ): Promise<Answer> {
@@ -183,9 +189,9 @@ export class RemoteCalls {
       const { client: home, address } = channel;
       const owner = target === undefined ? undefined : routes?.clientFor(target);
       const client = owner ?? home;
-      const asked = { method, request, metadata: withTrace(this.#metadata), signal };
+      const asked = { method, request, metadata: withTraceContext(this.#metadata), signal };
       const outcome = await (target === undefined
-        ? callOnce(channelOf(client), asked)
+        ? attemptUnaryCall(envelopeChannelOf(client), asked)
         : this.#callCounted(client, owner ? direct(name, asked) : asked));
       channel.recordStatus(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
@@ -205,7 +211,7 @@ export class RemoteCalls {
       // UNIMPLEMENTED on a direct connection means that it has reconnected to an older server
       // version. The call is then retried on the main connection.
       const isUnknown = owner !== undefined && ended.code === status.UNIMPLEMENTED;
-      if (isUnknown || (client !== home && isServerLost(error))) {
+      if (isUnknown || (client !== home && isUnavailableError(error))) {
         routes?.failed(client);
         target = undefined;
         if (isSafe || isUnknown) continue;
@@ -216,11 +222,12 @@ export class RemoteCalls {
   }
 
   /** The direct routes, or undefined unless the server has several shards. */
-  get #routes(): OwnerRoutes | undefined {
+  get #routes(): DirectRoutes | undefined {
     const { channel, routes } = this.#connection;
     // The server is sharded if it has sent a process token or a routing table. The token alone is
     // not enough: after a failover it is missing until the first response.
-    const isSharded = routes?.hasTable === true || channelOf(channel.current).token !== undefined;
+    const isSharded =
+      routes?.hasTable === true || envelopeChannelOf(channel.current).token !== undefined;
     return isSharded && !channel.isClosed ? routes : undefined;
   }
 
@@ -234,7 +241,7 @@ export class RemoteCalls {
     const sent = this.#connection.routes?.sent;
     sent?.begin();
     try {
-      return await callOnce(channelOf(client), asked);
+      return await attemptUnaryCall(envelopeChannelOf(client), asked);
     } finally {
       sent?.end();
     }
@@ -255,7 +262,7 @@ export class RemoteCalls {
         method.requestSerialize,
         method.responseDeserialize,
         request,
-        withTrace(this.#metadata),
+        withTraceContext(this.#metadata),
       );
     });
   }
@@ -269,7 +276,7 @@ export class RemoteCalls {
         (request: object) =>
           Buffer.isBuffer(request) ? request : method.requestSerialize(request),
         method.responseDeserialize,
-        withTrace(this.#metadata),
+        withTraceContext(this.#metadata),
       );
     });
   }
@@ -290,7 +297,7 @@ export class RemoteCalls {
    * response, the request is retried where that is safe. Leaving the loop cancels the call.
    */
   async *responses(
-    { service, name }: Rpc,
+    { service, name }: TracedRpc,
     request: object,
     { signal, isRepeatable = false }: CallOptions = {},
   ): AsyncGenerator<object, void, undefined> {

@@ -22,16 +22,16 @@ import type {
   OperationRunner,
 } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
-import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
+import type { RpcClient } from "./remote-calls.ts";
 import { watchMap } from "./watch-map.ts";
 
 /**
  * The transport of calls: a connection, where each call commits separately, or an open transaction.
  */
-type Calls = Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>;
+type Calls = Pick<RpcClient, "call"> & Partial<Pick<RpcClient, "retryMs">>;
 
 /**
  * The namespace name that selects the user's home namespace, which is "global" unless an ACL rule
@@ -44,7 +44,7 @@ export interface RemoteScope extends BlockingCallTarget {
 }
 
 /** Returns the keys and the ordered map of a namespace on the server. */
-export function remoteNamespace(
+export function createRemoteKeysAndMap(
   calls: Calls,
   name: string,
   waits?: KeyWaitProvider,
@@ -54,10 +54,10 @@ export function remoteNamespace(
 }
 
 /** Implements blocking waits for keys. A wait changes nothing, so it is retried like a read. */
-export function remoteWaits(calls: RemoteCalls, clock: Clock): KeyWaitProvider {
+export function createRemoteKeyWaits(calls: RpcClient, clock: Clock): KeyWaitProvider {
   const until: KeyWaitProvider["until"] = async (awaited) => {
     const { namespace, operation, key, timeoutMs } = awaited;
-    const args = [keyToBytes(key), { waitMs: timeoutMs }].map(encodeData);
+    const args = [keyToBytes(key), { waitMs: timeoutMs }].map(encodeDataValue);
     const request = { operation: `keys.${operation}`, namespace, arguments: args };
     const { signal, end } = calls.beginWait(awaited.signal);
     try {
@@ -72,12 +72,12 @@ export function remoteWaits(calls: RemoteCalls, clock: Clock): KeyWaitProvider {
 }
 
 /** Returns the API that manages the server's namespaces. */
-export function remoteNamespaces(calls: RemoteCalls): NamespacesApi {
+export function createRemoteNamespacesApi(calls: RpcClient): NamespacesApi {
   return remoteTree({ calls, namespace: homeNamespace });
 }
 
 /** Returns a function that runs the operation through DataService.Call. */
-export function remoteCall(
+export function createRemoteOperation(
   name: string,
   { shapes, rest }: Operation,
 ): OperationRunner<RemoteScope> {
@@ -95,13 +95,13 @@ async function call(
   operation: string,
   args: OperationArguments,
 ) {
-  const request = { operation, namespace, arguments: (args as DataValue[]).map(encodeData) };
-  return decodeData(await calls.call<DataValueMessage>("DataService", "Call", request));
+  const request = { operation, namespace, arguments: (args as DataValue[]).map(encodeDataValue) };
+  return decodeDataValue(await calls.call<DataValueMessage>("DataService", "Call", request));
 }
 
 const remoteKeys = implementOperations<KeysApi, RemoteScope>(keyOperations, (name, operation) => {
   if (name === "scan") return (place, [options = {}]) => scan(place, options as KeyScanOptions);
-  const run = remoteCall(`keys.${name}`, operation);
+  const run = createRemoteOperation(`keys.${name}`, operation);
   if (name !== "set") return withBlockingRetry(name, run);
   // Undefined fields are not sent, so restore `old`, which the embedded database always returns.
   return async (place, args) => ({ old: undefined, ...((await run(place, args)) as object) });
@@ -110,7 +110,7 @@ const remoteKeys = implementOperations<KeysApi, RemoteScope>(keyOperations, (nam
 const remoteZMap = implementOperations<ZMapApi, RemoteScope>(
   orderedMapOperations,
   (name, operation) => {
-    if (name !== "watch") return remoteCall(`zmap.${name}`, operation);
+    if (name !== "watch") return createRemoteOperation(`zmap.${name}`, operation);
     return async ({ calls, namespace }, args) => {
       const [key, { signal } = {}] = args as Parameters<ZMapApi["watch"]>;
       const bytes = typeof key === "string" ? Buffer.from(key) : key;
@@ -122,7 +122,7 @@ const remoteZMap = implementOperations<ZMapApi, RemoteScope>(
 const remoteTree = implementOperations<NamespacesApi, RemoteScope>(
   namespaceOperations,
   (name, operation) => {
-    return remoteCall(`namespaces.${name}`, operation);
+    return createRemoteOperation(`namespaces.${name}`, operation);
   },
 );
 

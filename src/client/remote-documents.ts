@@ -13,30 +13,30 @@ import type {
   BucketCursorCall,
 } from "../engine/documents/library/document-source.ts";
 import { isWritingCall } from "../engine/operations/document-operations.ts";
-import { encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type {
   DataValueMessage,
   DocumentsPartMessage,
 } from "../protocols/grpc/messages/messages.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
-import { resumableStream } from "./resumable-stream.ts";
+import type { RpcClient } from "./remote-calls.ts";
+import { createResumableStream } from "./resumable-stream.ts";
 
 /** The open watches of a connection, which are ended when the connection closes. */
 export type OpenWatches = Set<{ return(): Promise<unknown> }>;
 
 export class RemoteDocuments implements DocumentSource {
-  readonly #calls: RemoteCalls;
+  readonly #calls: RpcClient;
   readonly #namespace: string;
   readonly #watches: OpenWatches;
 
-  constructor(calls: RemoteCalls, namespace: string, watches: OpenWatches) {
+  constructor(calls: RpcClient, namespace: string, watches: OpenWatches) {
     this.#calls = calls;
     this.#namespace = namespace;
     this.#watches = watches;
   }
 
   call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
-    return callDocuments(this.#calls, this.#namespace, call);
+    return callBucketOperation(this.#calls, this.#namespace, call);
   }
 
   async *read({
@@ -58,7 +58,7 @@ export class RemoteDocuments implements DocumentSource {
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
     const retries = this.#calls.retries();
     let token = after;
-    const watch = resumableStream<ChangeBatch>({
+    const watch = createResumableStream<ChangeBatch>({
       retries,
       open: () => {
         const request = requestOf(this.#namespace, bucket, token);
@@ -82,10 +82,10 @@ export class RemoteDocuments implements DocumentSource {
 /**
  * The transport of calls: a connection, where each call commits separately, or an open transaction.
  */
-type Calls = Pick<RemoteCalls, "call">;
+type Calls = Pick<RpcClient, "call">;
 
 /** Runs a `bucket.*` operation through DataService.Call. */
-export async function callDocuments(
+export async function callBucketOperation(
   calls: Calls,
   namespace: string,
   { bucket, operation, args }: BucketCall<BucketCallName>,
@@ -100,17 +100,17 @@ export function bufferOf(bytes: Uint8Array): Buffer {
 }
 
 function requestOf(namespace: string, ...args: readonly (Buffer | string | undefined)[]) {
-  return { namespace, arguments: args.map(encodeData) };
+  return { namespace, arguments: args.map(encodeDataValue) };
 }
 
 /** Returns the document source of a remote transaction, which fetches one batch per request. */
-export function documentsInTransaction(calls: Calls, namespace: string): DocumentSource {
+export function createTransactionDocumentSource(calls: Calls, namespace: string): DocumentSource {
   const ask = async (operation: string, ...args: (string | number | Buffer)[]) => {
-    const request = { operation, namespace, arguments: args.map(encodeData) };
+    const request = { operation, namespace, arguments: args.map(encodeDataValue) };
     return calls.call<DataValueMessage>("DataService", "Call", request);
   };
   return {
-    call: (call) => callDocuments(calls, namespace, call),
+    call: (call) => callBucketOperation(calls, namespace, call),
     read: async function* ({ bucket, operation, args }) {
       let answer = await ask(`bucket.${operation}`, bucket, args);
       let cursor: number | undefined;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { AckMessage, RemoteAcks } from "./remote-acks.ts";
+import type { AckMessage, AckStream } from "./remote-acks.ts";
 import { RemoteEvent } from "./remote-event.ts";
 
 const away = new CronosError("UNAVAILABLE", "Connection dropped");
@@ -13,7 +13,7 @@ const settled = new CronosError("NOT_FOUND", "It is settled", { details: { isSet
 function newEvent(answers: readonly (CronosError | undefined)[], isReturning = true) {
   const clock = new SimulatedClock();
   const sent: AckMessage[] = [];
-  const acks: Pick<RemoteAcks, "send"> = {
+  const acks: Pick<AckStream, "send"> = {
     async send(_id, message) {
       const error = answers[sent.length];
       sent.push(message);
@@ -36,7 +36,7 @@ function newEvent(answers: readonly (CronosError | undefined)[], isReturning = t
   const listener = { onAnswered: () => {}, onSettled: () => {}, onLost: () => lost.push(delivery) };
   const receivedAt = clock.monotonic();
   const group = { hasEnded: false };
-  const parts = { acks: acks as RemoteAcks, clock, ...listener, isReturning, receivedAt, group };
+  const parts = { acks: acks as AckStream, clock, ...listener, isReturning, receivedAt, group };
   return { event: new RemoteEvent(delivery, parts), sent, clock, lost, group };
 }
 

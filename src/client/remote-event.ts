@@ -15,7 +15,7 @@ import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { SingleDelivery } from "./decode-delivery.ts";
-import type { AckMessage, RemoteAcks } from "./remote-acks.ts";
+import type { AckMessage, AckStream } from "./remote-acks.ts";
 import { isNotLeaderError } from "./retries.ts";
 
 /** After this time in the client's buffer, an event may have been delivered to another consumer. */
@@ -25,8 +25,8 @@ const FRESH_MS = 500;
 const RESEND_BACKOFF = { firstMs: 200, maxMs: 1_000 };
 const RESEND_FOR_MS = 60_000;
 
-interface Parts {
-  readonly acks: Pick<RemoteAcks, "send">;
+interface RemoteEventDependencies {
+  readonly acks: Pick<AckStream, "send">;
   readonly clock: Clock;
   readonly onAnswered: () => void;
   /** Called when the server has the acknowledgement, or sending it has failed permanently. */
@@ -57,7 +57,7 @@ export class RemoteEvent implements TakenEvent {
   readonly deliveryId: string;
   readonly attempt: number;
   readonly ackTimeoutMs: number;
-  readonly #parts: Parts;
+  readonly #parts: RemoteEventDependencies;
   readonly #receivedAt: number;
   readonly #isLastAttempt: boolean;
   #isAnswered = false;
@@ -74,7 +74,7 @@ export class RemoteEvent implements TakenEvent {
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
 
-  constructor(delivery: SingleDelivery, parts: Parts) {
+  constructor(delivery: SingleDelivery, parts: RemoteEventDependencies) {
     const { event } = delivery;
     this.topic = event.topic;
     this.id = event.id;

@@ -14,7 +14,7 @@ async function remote(t: TestContext) {
 
 const hello = { topic: "t", id: "a", at: 5, payload: "Hello", meta: { k: "v" } };
 
-test("remoteEvents().publish returns the same results as the engine", async (t) => {
+test("createRemoteEventsApi().publish returns the same results as the engine", async (t) => {
   const { events, fake } = await remote(t);
   const receipt = { partition: 0, offset: 0, at: 5 };
   assert.deepEqual(await events.publish(hello), { ...receipt, duplicate: false });
@@ -23,7 +23,7 @@ test("remoteEvents().publish returns the same results as the engine", async (t) 
   assert.deepEqual(fake.stored.get("t/a"), stored);
 });
 
-test("remoteEvents().publish throws the engine's errors", async (t) => {
+test("createRemoteEventsApi().publish throws the engine's errors", async (t) => {
   const { events, fake } = await remote(t);
   await assert.rejects(events.publish({ ...hello, id: "" }), (error) => {
     assert.ok(isCronosError(error, "INVALID_ARGUMENT"));
@@ -40,7 +40,7 @@ test("remoteEvents().publish throws the engine's errors", async (t) => {
   }
 });
 
-test("remoteEvents().publishBatch returns counts, and throws if the whole batch is rejected", async (t) => {
+test("createRemoteEventsApi().publishBatch returns counts, and throws if the whole batch is rejected", async (t) => {
   const { events, fake } = await remote(t);
   const code = "INVALID_ARGUMENT";
   const wrong = JSON.parse('{"topic": "t", "id": "b", "at": "soon", "payload": "x"}');
@@ -59,18 +59,18 @@ test("remoteEvents().publishBatch returns counts, and throws if the whole batch 
   await assert.rejects(events.publishBatch([hello]), /too many events/);
 });
 
-test("remoteEvents().createGroup returns the same results as the engine", async (t) => {
+test("createRemoteEventsApi().createGroup returns the same results as the engine", async (t) => {
   const { events, fake } = await remote(t);
   const group = await events.createGroup("g", "orders");
   assert.deepEqual(group, await fake.createGroup("g", "orders"));
 });
 
-test("remoteEvents().getGroup finds nothing without a name", async (t) => {
+test("createRemoteEventsApi().getGroup finds nothing without a name", async (t) => {
   const { events } = await remote(t);
   assert.deepEqual(await events.getGroup(""), []);
 });
 
-test("remoteEvents().replay yields events, can be left early, and propagates errors", async (t) => {
+test("createRemoteEventsApi().replay yields events, can be left early, and propagates errors", async (t) => {
   const { events, fake } = await remote(t);
   for (let id = 0; id < 500; id++) await fake.publish({ ...hello, id: `${id}` });
   const offsets: number[] = [];

@@ -23,22 +23,22 @@ import type {
   PublishResponse,
 } from "../protocols/grpc/messages/messages.ts";
 import { encodePublish, eventValidationError } from "./encode-publish.ts";
-import { eventCalls, errorFromResponse, throwIfFailed } from "./event-calls.ts";
+import { createEventCalls, errorFromResponse, throwIfFailed } from "./event-calls.ts";
 import { PublishMerger } from "./publish-merger.ts";
-import type { CallOptions, RemoteCalls } from "./remote-calls.ts";
+import type { CallOptions, RpcClient } from "./remote-calls.ts";
 import { replayRemote } from "./remote-replay.ts";
-import { remoteResult } from "./remote-result.ts";
+import { createResultPoller } from "./remote-result.ts";
 
 /** The functions that create long-lived consumers, which the connection has to track. */
 export type RemoteConsumers = Pick<EventsApi, "subscribe" | "work">;
 
 /** Returns the events API of a server. */
-export function remoteEvents(
-  calls: RemoteCalls,
+export function createRemoteEventsApi(
+  calls: RpcClient,
   consumers: RemoteConsumers,
   clock: Clock,
 ): EventsApi {
-  const others = eventCalls(calls);
+  const others = createEventCalls(calls);
   const { publish, publishBatch } = publishing(calls, clock);
   return {
     ...others,
@@ -47,7 +47,7 @@ export function remoteEvents(
       runInPublishSpan(events, () => publishBatch(events, options)),
     subscribe: (options) => consumers.subscribe(options),
     work: (options, handler) => consumers.work(options, handler),
-    result: remoteResult(calls, clock),
+    result: createResultPoller(calls, clock),
     replay: (options) => replayRemote(calls, options),
     createGroup: (group, topic) => createGroup(calls, group, topic),
     // Return nothing for an empty name, which the server would take as a request for all groups.
@@ -57,7 +57,7 @@ export function remoteEvents(
 
 type Publishing = PublishOptions & Pick<CallOptions, "topic">;
 
-function publishing(calls: RemoteCalls, clock: Clock): Pick<EventsApi, "publish" | "publishBatch"> {
+function publishing(calls: RpcClient, clock: Clock): Pick<EventsApi, "publish" | "publishBatch"> {
   const call = <Answer>(rpc: string, request: object, how: Publishing): Promise<Answer> => {
     const options = { isRepeatable: isRepeatable(how), topic: how.topic };
     return calls.call("EventService", rpc, request, options);
@@ -105,7 +105,7 @@ function isRepeatable({ allowDuplicate, replace }: PublishOptions): boolean {
   return allowDuplicate !== true && !hasReplaceOption(replace);
 }
 
-async function createGroup(calls: RemoteCalls, group: string, topic: string): Promise<GroupInfo> {
+async function createGroup(calls: RpcClient, group: string, topic: string): Promise<GroupInfo> {
   const call = <Answer>(rpc: string): Promise<Answer> => {
     return calls.call("ConsumerGroupService", rpc, { group_id: group, topic });
   };

@@ -8,10 +8,10 @@ import type { EventsApi } from "../engine/events/events-api.ts";
 import type { EventResult } from "../models/events/results/event-results.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
-import { isServerLost } from "./retries.ts";
+import type { RpcClient } from "./remote-calls.ts";
+import { isUnavailableError } from "./retries.ts";
 
 /**
  * The maximum duration of one poll, which bounds how long a server keeps a vanished client's call.
@@ -19,7 +19,7 @@ import { isServerLost } from "./retries.ts";
 const POLL_MS_MAX = 30_000;
 const RECONNECT_MS = 200;
 
-export function remoteResult(calls: RemoteCalls, clock: Clock): EventsApi["result"] {
+export function createResultPoller(calls: RpcClient, clock: Clock): EventsApi["result"] {
   return async (topic, id, options = {}) => {
     const { knownUpdates } = options;
     const { signal, end } = calls.beginWait(options.signal);
@@ -28,11 +28,15 @@ export function remoteResult(calls: RemoteCalls, clock: Clock): EventsApi["resul
       for (let ms = leftMs; ;) {
         const args = [topic, id, { waitMs: Math.min(ms, POLL_MS_MAX), knownUpdates }];
         const { namespace } = calls;
-        const request = { operation: "events.result", namespace, arguments: args.map(encodeData) };
+        const request = {
+          operation: "events.result",
+          namespace,
+          arguments: args.map(encodeDataValue),
+        };
         const how = { signal, isRepeatable: true, mayBlock: ms > 0 };
         try {
           const answer = await calls.call<DataValueMessage>("DataService", "Call", request, how);
-          return decodeData(answer) as EventResult | undefined;
+          return decodeDataValue(answer) as EventResult | undefined;
         } catch (error) {
           signal.throwIfAborted();
           ms = Math.floor(deadline - clock.monotonic() - RECONNECT_MS);
@@ -53,5 +57,5 @@ export function remoteResult(calls: RemoteCalls, clock: Clock): EventsApi["resul
 
 function isTransient(error: unknown): boolean {
   if (!isCronosError(error)) return false;
-  return isServerLost(error) || error.kind === "retry" || error.kind === "closed";
+  return isUnavailableError(error) || error.kind === "retry" || error.kind === "closed";
 }

@@ -25,10 +25,10 @@ import type {
   StreamSeriesPartMessage,
   WriteSeriesResponse,
 } from "../protocols/grpc/messages/series-types.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
-import { resumableStream } from "./resumable-stream.ts";
+import type { RpcClient } from "./remote-calls.ts";
+import { createResumableStream } from "./resumable-stream.ts";
 
-export function remoteSeries(calls: RemoteCalls): SeriesSource {
+export function createRemoteSeries(calls: RpcClient): SeriesSource {
   return {
     write: async (given) => {
       const request = await given;
@@ -41,7 +41,7 @@ export function remoteSeries(calls: RemoteCalls): SeriesSource {
 }
 
 async function* runQuery(
-  calls: RemoteCalls,
+  calls: RpcClient,
   request: SeriesSourceQuery,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<QueryEvent, void, undefined> {
@@ -60,7 +60,7 @@ async function* runQuery(
  * Starts a StreamSeries call. `opened` resolves with the resume token of the stream's start. If the
  * server is too old to send one, it resolves with the token of the request, or "".
  */
-function callStream(calls: RemoteCalls, { token = "", ...query }: SeriesSourceStreamRequest) {
+function callStream(calls: RpcClient, { token = "", ...query }: SeriesSourceStreamRequest) {
   const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });
   const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
   // Start reading now, so that an error before the caller's first read is not lost.
@@ -78,7 +78,7 @@ function callStream(calls: RemoteCalls, { token = "", ...query }: SeriesSourceSt
  * connection.
  */
 async function openStream(
-  calls: RemoteCalls,
+  calls: RpcClient,
   request: SeriesSourceStreamRequest,
 ): Promise<AsyncIterableIterator<SeriesSourceStreamItem, undefined>> {
   const first = callStream(calls, request);
@@ -99,5 +99,5 @@ async function openStream(
     token = item.token;
     return item;
   };
-  return resumableStream({ retries, open, decode, canResume: () => token !== "" }, first);
+  return createResumableStream({ retries, open, decode, canResume: () => token !== "" }, first);
 }

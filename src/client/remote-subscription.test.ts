@@ -15,8 +15,8 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { encodeDelivery } from "../protocols/grpc/messages/encode-delivery.ts";
 import { connect } from "./connect.ts";
 import type { ConnectOptions } from "./connect.ts";
-import { RemoteAcks } from "./remote-acks.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
+import { AckStream } from "./remote-acks.ts";
+import type { RpcClient } from "./remote-calls.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 
 async function remote(t: TestContext, options: ConnectOptions = {}) {
@@ -224,8 +224,8 @@ test("RemoteSubscription.close ends a waiting loop without an error", async (t) 
 
 test("RemoteSubscription keeps the order of arrival for an older server", async () => {
   const stream = Object.assign(new EventEmitter(), { write() {}, cancel() {} });
-  const calls = { stream: () => stream, ownerOf() {} } as unknown as RemoteCalls;
-  const parts = { calls, acks: new RemoteAcks(calls), clock: new SimulatedClock(), handlers: 1 };
+  const calls = { stream: () => stream, ownerOf() {} } as unknown as RpcClient;
+  const parts = { calls, acks: new AckStream(calls), clock: new SimulatedClock(), handlers: 1 };
   const options = { topic: "t", group: "g" };
   const subscription = new RemoteSubscription(options, { ...parts, warn() {}, ended() {} });
   stream.emit("metadata", new Metadata());

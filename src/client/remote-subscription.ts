@@ -26,13 +26,13 @@ import type { Clock, Timer } from "../ports/clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { errorFromStatus } from "../protocols/grpc/messages/grpc-status.ts";
 import type { SubscribeRequest } from "../protocols/grpc/messages/messages.ts";
-import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
 import { byPriorityHeader, warningHeader } from "../protocols/grpc/services/subscribe.ts";
-import type { ConnectionWarnings } from "./connection-warnings.ts";
+import type { ConnectionLossReporter } from "./connection-warnings.ts";
 import { decodeSingleDelivery } from "./decode-delivery.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
-import type { RemoteAcks } from "./remote-acks.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
+import type { AckStream } from "./remote-acks.ts";
+import type { RpcClient } from "./remote-calls.ts";
 import { RemoteEvent } from "./remote-event.ts";
 
 /** The delay before resubscribing. After a restart, it adds to the connection's reconnect delay. */
@@ -51,14 +51,14 @@ const memberNameBytes = 12;
 /** The default limit on the number of events that a consumer holds. */
 const creditsMax = 1000;
 
-interface Parts {
-  readonly calls: RemoteCalls;
-  readonly acks: Pick<RemoteAcks, "send">;
+interface RemoteSubscriptionDependencies {
+  readonly calls: RpcClient;
+  readonly acks: Pick<AckStream, "send">;
   readonly clock: Clock;
   /** The number of handlers that take events concurrently. */
   readonly handlers: number;
   warn(message: string): void;
-  readonly connection?: ConnectionWarnings;
+  readonly connection?: ConnectionLossReporter;
   /** Called when the subscription has ended. */
   ended(subscription: RemoteSubscription): void;
 }
@@ -66,7 +66,7 @@ interface Parts {
 type Stream = ClientDuplexStream<Buffer, Buffer>;
 
 export class RemoteSubscription implements EventSource {
-  readonly #parts: Parts;
+  readonly #parts: RemoteSubscriptionDependencies;
   readonly #request: SubscribeRequest;
   readonly #isPrivate: boolean;
   #stream: Stream | undefined;
@@ -108,7 +108,7 @@ export class RemoteSubscription implements EventSource {
   #end: { readonly error?: CronosError } | undefined;
   #left: Promise<void> | undefined;
 
-  constructor(options: SubscribeOptions, parts: Parts) {
+  constructor(options: SubscribeOptions, parts: RemoteSubscriptionDependencies) {
     this.#parts = parts;
     this.#isPrivate = options.group === undefined;
     this.#request = subscribeRequest(options, parts.handlers);
@@ -253,7 +253,7 @@ export class RemoteSubscription implements EventSource {
       occupied_handlers: Math.min(this.#revokedInProgress.size, this.#parts.handlers),
     };
     const request = { ...this.#request, ...occupied, ...more };
-    this.#stream?.write(messageDefinition("SubscribeRequest").serialize(request));
+    this.#stream?.write(messageCodecByName("SubscribeRequest").serialize(request));
   }
 
   /**

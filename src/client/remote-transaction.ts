@@ -17,16 +17,16 @@ import {
 } from "../engine/library/async-transaction.ts";
 import type { Clock } from "../ports/clock.ts";
 import { wallTime } from "../ports/machine-time.ts";
-import { encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
-import { requestSizeProblem } from "./enveloped-call.ts";
-import { encodePublish, eventValidationError, tracedMeta } from "./encode-publish.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
-import { documentsInTransaction } from "./remote-documents.ts";
-import { homeNamespace, remoteNamespace } from "./remote-data.ts";
+import { oversizedRequestMessage } from "./enveloped-call.ts";
+import { encodePublish, eventValidationError, metaWithTraceContext } from "./encode-publish.ts";
+import type { RpcClient } from "./remote-calls.ts";
+import { createTransactionDocumentSource } from "./remote-documents.ts";
+import { homeNamespace, createRemoteKeysAndMap } from "./remote-data.ts";
 import { isNotLeaderError } from "./retries.ts";
 import { TransactionCallTracker } from "../engine/library/awaited-calls.ts";
 import type {
@@ -47,7 +47,7 @@ interface Waiting {
 export type OnDeliveriesSettled = (deliveryIds: readonly string[]) => void;
 
 export class RemoteTransactionStream implements TransactionConnection<CoreTransaction> {
-  readonly #calls: RemoteCalls;
+  readonly #calls: RpcClient;
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #onAnswered: OnDeliveriesSettled;
   readonly #clock: Clock;
@@ -55,7 +55,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   readonly #waiting = new Fifo<Waiting>();
   #lost: CronosError | undefined;
 
-  constructor(calls: RemoteCalls, onAnswered: OnDeliveriesSettled, clock: Clock) {
+  constructor(calls: RpcClient, onAnswered: OnDeliveriesSettled, clock: Clock) {
     this.#clock = clock;
     this.#calls = calls;
     this.#onAnswered = onAnswered;
@@ -110,7 +110,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     // Check the size before sending. An oversized request would end the stream, and be retried like
     // a lost connection.
     const bytes = this.#method.requestSerialize(request);
-    const problem = requestSizeProblem(bytes);
+    const problem = oversizedRequestMessage(bytes);
     if (problem !== undefined) throw new CronosError("TOO_LARGE", problem);
     const answer = await new Promise<DataValueMessage>((resolve, reject) => {
       if (this.#lost !== undefined) {
@@ -153,7 +153,7 @@ interface Request {
 type SendRequest = (request: Request) => Promise<DataValueMessage>;
 
 function requestOf(operation: string, args: readonly DataValue[] = [], namespace = ""): Request {
-  return { operation, namespace, arguments: args.map(encodeData) };
+  return { operation, namespace, arguments: args.map(encodeDataValue) };
 }
 
 /**
@@ -174,9 +174,9 @@ function dataOver(ask: SendRequest, answered: string[], now: number): UncheckedT
       };
       return eventsOver(change, answered);
     },
-    keys: (namespace = homeNamespace) => remoteNamespace(calls, namespace).keys,
-    zmap: (namespace = homeNamespace) => remoteNamespace(calls, namespace).zmap,
-    documents: (namespace = homeNamespace) => documentsInTransaction(calls, namespace),
+    keys: (namespace = homeNamespace) => createRemoteKeysAndMap(calls, namespace).keys,
+    zmap: (namespace = homeNamespace) => createRemoteKeysAndMap(calls, namespace).zmap,
+    documents: (namespace = homeNamespace) => createTransactionDocumentSource(calls, namespace),
     writeSeries: async ({ database, lines, policy, precision }) => {
       await ask(requestOf("series.write", [database, lines, { policy, precision }]));
     },
@@ -210,7 +210,7 @@ function eventsOver(
       const delay = at === undefined ? { in: event.in ?? 0 } : {};
       const safely = options.replace === "unless-running" && { replace: true, unlessRunning: true };
       const how = { ...options, ...safely, priority, ...delay };
-      const meta = tracedMeta(event);
+      const meta = metaWithTraceContext(event);
       await change("publish", [topic, id, at, payload, how, tagsOf({ meta })]);
     },
     startBatch: async ({ id, children, join, onFailure = "continue" }) => {

@@ -1,7 +1,7 @@
 /** Wraps a response stream so that it reopens after a lost connection, if retries are enabled. */
 import { isCronosError } from "../base/errors.ts";
 import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
+import type { RpcClient } from "./remote-calls.ts";
 
 export interface StreamCall {
   next(): Promise<IteratorResult<object>>;
@@ -9,7 +9,7 @@ export interface StreamCall {
 }
 
 interface Resumption<Item> {
-  readonly retries: ReturnType<RemoteCalls["retries"]>;
+  readonly retries: ReturnType<RpcClient["retries"]>;
   /** Opens a call that continues after the last response that was decoded. */
   readonly open: () => StreamCall;
   readonly decode: (part: object) => Item;
@@ -21,7 +21,7 @@ interface Resumption<Item> {
  * Returns an iterator over the decoded responses. If `first` is omitted, the first next() opens the
  * call. return() also ends a pending next().
  */
-export function resumableStream<Item>(resumption: Resumption<Item>, first?: StreamCall) {
+export function createResumableStream<Item>(resumption: Resumption<Item>, first?: StreamCall) {
   const { retries, open, decode, canResume, onEnd } = resumption;
   let call = first;
   let hasEnded = false;

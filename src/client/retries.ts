@@ -23,7 +23,7 @@ export function isReadOnlyCall(rpc: string, request: object): boolean {
 /**
  * Returns whether the server was unavailable, so that a later call or another server may succeed.
  */
-export function isServerLost({ code, cause }: CronosError): boolean {
+export function isUnavailableError({ code, cause }: CronosError): boolean {
   if (code === "UNAVAILABLE") return true;
   return isError(cause) && "code" in cause && cause.code === status.UNAVAILABLE;
 }
@@ -78,7 +78,7 @@ export class CallRetries {
     const now = clock.monotonic();
     this.#failedAt ??= unsentSince ?? now;
     const isInTime = now - this.#failedAt < retryMs;
-    if (!isInTime || !isServerLost(error)) return false;
+    if (!isInTime || !isUnavailableError(error)) return false;
     const alive = clock.keepAlive();
     await channel.waitForFailover();
     alive.cancel();

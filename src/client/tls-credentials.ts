@@ -35,7 +35,7 @@ interface ChannelTls {
  * Returns the credentials for an address. Throws INVALID_ARGUMENT for an invalid certificate or
  * key.
  */
-export function channelTls(address: string, tls: boolean | ConnectTls): ChannelTls {
+export function createChannelTls(address: string, tls: boolean | ConnectTls): ChannelTls {
   if (tls === false) return { credentials: credentials.createInsecure() };
   const { servername } = tls === true ? {} : tls;
   const host = servername ?? hostOf(address);

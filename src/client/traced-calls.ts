@@ -4,13 +4,13 @@
  */
 import { SpanKind, trace } from "@opentelemetry/api";
 import type { Metadata } from "@grpc/grpc-js";
-import { activeTrace } from "../ports/trace-context.ts";
+import { activeTraceFields } from "../ports/trace-context.ts";
 import { inSpan, isTracing } from "../ports/tracing.ts";
 import { fullServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import { rpcAttributes } from "../protocols/grpc/messages/rpc-attributes.ts";
 
-export interface Rpc {
+export interface TracedRpc {
   readonly service: ServiceName;
   readonly name: string;
 }
@@ -18,15 +18,15 @@ export interface Rpc {
 /**
  * Runs a call in a client span if a trace is active. The client's background calls are not traced.
  */
-export function inCallSpan<T>(rpc: Rpc, call: () => Promise<T>): Promise<T> {
+export function runInClientSpan<T>(rpc: TracedRpc, call: () => Promise<T>): Promise<T> {
   if (!isTracing() || trace.getActiveSpan() === undefined) return call();
   const name = `${fullServiceName(rpc.service)}/${rpc.name}`;
   return inSpan(name, { kind: SpanKind.CLIENT, attributes: rpcAttributes(name) }, call);
 }
 
 /** Returns the metadata plus the context of the active span, if there is one. */
-export function withTrace(metadata: Metadata): Metadata {
-  const fields = activeTrace();
+export function withTraceContext(metadata: Metadata): Metadata {
+  const fields = activeTraceFields();
   if (fields === undefined) return metadata;
   const traced = metadata.clone();
   for (const [name, value] of Object.entries(fields)) traced.set(name, value);

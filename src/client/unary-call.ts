@@ -22,7 +22,10 @@ export type CallOutcome =
   | { readonly answer: object }
   | { readonly failure: StatusObject; readonly wasSent: boolean };
 
-export function callOnce(channel: EnvelopeChannel, asked: UnaryRequest): Promise<CallOutcome> {
+export function attemptUnaryCall(
+  channel: EnvelopeChannel,
+  asked: UnaryRequest,
+): Promise<CallOutcome> {
   const { method, request, metadata, signal } = asked;
   const bytes = Buffer.isBuffer(request) ? request : method.requestSerialize(request);
   const call = channel.createCall(method.path);

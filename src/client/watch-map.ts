@@ -4,17 +4,17 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { isCronosError } from "../base/errors.ts";
-import { encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
-import { isServerLost } from "./retries.ts";
+import type { RpcClient } from "./remote-calls.ts";
+import { isUnavailableError } from "./retries.ts";
 
 export async function watchMap(
-  calls: Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>,
+  calls: Pick<RpcClient, "call"> & Partial<Pick<RpcClient, "retryMs">>,
   { namespace, key }: { readonly namespace: string; readonly key: Uint8Array },
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const get = { operation: "zmap.get", namespace, arguments: [encodeData(key)] };
+  const get = { operation: "zmap.get", namespace, arguments: [encodeDataValue(key)] };
   const read = () => calls.call<DataValueMessage>("DataService", "Call", get, { signal });
   const known = (calls.retryMs ?? 0) > 0 ? await read().catch(unlessDenied) : undefined;
   for (;;) {
@@ -23,7 +23,7 @@ export async function watchMap(
       await calls.call("DataService", "WatchMap", { namespace, key, known }, options);
       return;
     } catch (error) {
-      if (known === undefined || !isCronosError(error) || !isServerLost(error)) throw error;
+      if (known === undefined || !isCronosError(error) || !isUnavailableError(error)) throw error;
     }
     // Stop watching if the value changed while disconnected. read() waits for a server, and throws
     // if none responds within retryMs.

@@ -14,7 +14,7 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
-import { hasDiverged } from "../log/jetstream/local-history.ts";
+import { isDivergedHistoryError } from "../log/jetstream/local-history.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 import { lacksRows } from "./cluster-view.ts";
@@ -370,7 +370,7 @@ export class ClusterNode {
 
   async #failed(error: CronosError): Promise<void> {
     if (this.#isClosed) return;
-    if (hasDiverged(error)) {
+    if (isDivergedHistoryError(error)) {
       this.#rows.isChecked = false;
       this.#become("diverged");
       await this.#guard(() => this.#divergence.handle(error));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryStateFile } from "../../test/support/memory-state-file.ts";
-import { hasDiverged } from "../log/jetstream/local-history.ts";
+import { isDivergedHistoryError } from "../log/jetstream/local-history.ts";
 import type { RecordIdentity } from "../log/jetstream/local-history.ts";
 import { NodeHistory } from "./history.ts";
 
@@ -30,8 +30,8 @@ test("NodeHistory accepts its own records again, and saves the newest", async ()
 
 test("NodeHistory rejects a record that contradicts its newest record or does not continue it", async () => {
   const { history } = await at(3);
-  assert.throws(() => history.add({ ...record(3), crc: 1 }), hasDiverged);
-  assert.throws(() => history.add({ ...record(4), chain: 1 }), hasDiverged);
+  assert.throws(() => history.add({ ...record(3), crc: 1 }), isDivergedHistoryError);
+  assert.throws(() => history.add({ ...record(4), chain: 1 }), isDivergedHistoryError);
   assert.deepEqual(history.newest, { index: 3, crc: 103 });
 });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SLOT_COUNT } from "../base/crc16.ts";
+import { HASH_SLOT_COUNT } from "../base/crc16.ts";
 import { shardNumbers, SlotMap } from "./slot-map.ts";
 import type { StoredSlotMap } from "./slot-map.ts";
 
@@ -14,7 +14,7 @@ test("evenlyOver() gives equal shares, and moves only each shard's surplus", () 
     assert.equal(shares.length, count);
     assert.ok(Math.max(...shares) - Math.min(...shares) <= 1);
     let moved = 0;
-    for (let slot = 0; slot < SLOT_COUNT; slot++) {
+    for (let slot = 0; slot < HASH_SLOT_COUNT; slot++) {
       const hasMoved = next.ownerOf(slot) !== map.ownerOf(slot);
       assert.equal(next.sourceOf(slot), hasMoved ? map.ownerOf(slot) : undefined);
       moved += Number(hasMoved);

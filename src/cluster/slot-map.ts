@@ -6,7 +6,7 @@
  *   settled ── towards(): a new version ──▶ moving ── settled(): the same version ──▶ settled
  */
 import { assert } from "../base/assert.ts";
-import { SLOT_COUNT } from "../base/crc16.ts";
+import { HASH_SLOT_COUNT } from "../base/crc16.ts";
 
 export const SHARDS_MAX = 64;
 /** The number of the meta shard, which stores users and catalogs in addition to its own slots. */
@@ -33,11 +33,14 @@ export class SlotMap {
   /** The shards that slots are moving away from. */
   readonly sources: readonly number[];
   readonly ranges: readonly SlotRange[];
-  readonly #owners = new Int8Array(SLOT_COUNT);
-  readonly #sources = new Int8Array(SLOT_COUNT);
+  readonly #owners = new Int8Array(HASH_SLOT_COUNT);
+  readonly #sources = new Int8Array(HASH_SLOT_COUNT);
 
   constructor(
-    { version, ranges }: StoredSlotMap = { version: 0, ranges: [[0, SLOT_COUNT - 1, META_SHARD]] },
+    { version, ranges }: StoredSlotMap = {
+      version: 0,
+      ranges: [[0, HASH_SLOT_COUNT - 1, META_SHARD]],
+    },
   ) {
     this.version = version;
     this.ranges = ranges;
@@ -84,7 +87,7 @@ export class SlotMap {
     assert(shards.length > 0, "Slots must have at least one shard");
     assert(new Set(shards).size === shards.length, "A shard must have only one share");
     const lacking = new Map(
-      shards.map((shard, at) => [shard, Math.floor((SLOT_COUNT + at) / shards.length)]),
+      shards.map((shard, at) => [shard, Math.floor((HASH_SLOT_COUNT + at) / shards.length)]),
     );
     const take = (shard: number): boolean => {
       const left = lacking.get(shard) ?? 0;
@@ -146,7 +149,7 @@ export class SlotMap {
 
 function rangesOf(placeOf: (slot: number) => readonly [number, number?]): SlotRange[] {
   const ranges: [number, number, number, number?][] = [];
-  for (let slot = 0; slot < SLOT_COUNT; slot++) {
+  for (let slot = 0; slot < HASH_SLOT_COUNT; slot++) {
     const place = placeOf(slot);
     const last = ranges.at(-1);
     if (last !== undefined && last[2] === place[0] && last[3] === place[1]) last[1] = slot;

@@ -1,7 +1,7 @@
 /**
  * Parses the clauses that several statements share, such as WHERE, GROUP BY, ORDER BY and LIMIT.
  */
-import { redacted } from "../base/masked-url.ts";
+import { REDACTED_TEXT } from "../base/masked-url.ts";
 import type { Expression, SortField, TagKeyFilter } from "./ast.ts";
 import { parseDuration } from "./duration.ts";
 import {
@@ -117,7 +117,7 @@ export function parsePassword(cursor: TokenCursor): string {
   const token = cursor.next();
   if (token.kind === "STRING") return token.text;
   if (token.kind === "EOF" || token.kind === "BOUNDPARAM") throw cursor.unexpected(token, "string");
-  throw cursor.error(`found ${redacted}, expected string`, token);
+  throw cursor.error(`found ${REDACTED_TEXT}, expected string`, token);
 }
 
 export function parseStringLiterals(cursor: TokenCursor): string[] {

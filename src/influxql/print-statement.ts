@@ -3,7 +3,7 @@
  * output parses back to the same tree, except that passwords are always redacted.
  */
 import { unreachable } from "../base/assert.ts";
-import { maskedUrl, redacted } from "../base/masked-url.ts";
+import { redactUrlSecrets, REDACTED_TEXT } from "../base/masked-url.ts";
 import type {
   AlterStatement,
   CreateContinuousQuery,
@@ -40,7 +40,9 @@ export function redactedQueryText(text: string, statements: readonly Statement[]
 function hasSecret(statement: Statement): boolean {
   if (statement.kind === "create user" || statement.kind === "set password") return true;
   if (statement.kind !== "create subscription") return false;
-  return statement.destinations.some((destination) => maskedUrl(destination) !== destination);
+  return statement.destinations.some(
+    (destination) => redactUrlSecrets(destination) !== destination,
+  );
 }
 
 export function printStatement(statement: Statement): string {
@@ -67,7 +69,7 @@ export function printStatement(statement: Statement): string {
     case "revoke admin":
       return `REVOKE ALL PRIVILEGES FROM ${quoteName(statement.user)}`;
     case "set password":
-      return `SET PASSWORD FOR ${quoteName(statement.user)} = ${redacted}`;
+      return `SET PASSWORD FOR ${quoteName(statement.user)} = ${REDACTED_TEXT}`;
     case "kill query":
       return `KILL QUERY ${statement.id}${printOn(statement.host)}`;
     case "run continuous query": {
@@ -209,13 +211,13 @@ function printCreate(statement: CreateStatement): string {
     case "create subscription": {
       const { database, policy, mode, destinations, condition } = statement;
       const path = `${quoteName(name)} ON ${quoteName(database)}.${quoteName(policy)}`;
-      const list = destinations.map(maskedUrl).map(quoteString).join(", ");
+      const list = destinations.map(redactUrlSecrets).map(quoteString).join(", ");
       const where = printCondition(condition);
       return `CREATE SUBSCRIPTION ${path} DESTINATIONS ${mode} ${list}${where}`;
     }
     case "create user": {
       const admin = statement.isAdmin ? " WITH ALL PRIVILEGES" : "";
-      return `CREATE USER ${quoteName(name)} WITH PASSWORD ${redacted}${admin}`;
+      return `CREATE USER ${quoteName(name)} WITH PASSWORD ${REDACTED_TEXT}${admin}`;
     }
     case "create api key": {
       const { database, access, pattern } = statement;

@@ -2,7 +2,7 @@
  * Supplies the tokens of a query to the parser, which can push back up to three of them. It also
  * substitutes bound parameters and creates the errors for unexpected tokens.
  */
-import { maskedUrl } from "../base/masked-url.ts";
+import { redactUrlSecrets } from "../base/masked-url.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { bindParameters } from "./bind-parameters.ts";
 import type { BoundValue, QueryParameters } from "./bind-parameters.ts";
@@ -93,7 +93,7 @@ export class TokenCursor {
   unexpected(found: Token, ...expected: readonly string[]): ParseError {
     const list = expected.join(", ");
     // Mask credentials, because the token may be the URL of a subscription.
-    return this.error(`found ${maskedUrl(tokenName(found))}, expected ${list}`, found);
+    return this.error(`found ${redactUrlSecrets(tokenName(found))}, expected ${list}`, found);
   }
 
   /**

@@ -15,7 +15,7 @@ import type { Key } from "../base/key.ts";
 import { mutationOps } from "./mutation-codec.ts";
 
 /** A saved position in the arena, for rewind(). */
-export interface ArenaMark {
+export interface ArenaSavepoint {
   readonly chunkCount: number;
   readonly at: number;
   readonly mutationCount: number;
@@ -111,12 +111,12 @@ export class MutationArena {
   }
 
   /** Returns the current position, so that rewind() can undo later mutations. */
-  mark(): ArenaMark {
+  mark(): ArenaSavepoint {
     return { chunkCount: this.#full.length, at: this.#at, mutationCount: this.#mutationCount };
   }
 
   /** Undoes everything added since `mark`. */
-  rewind(mark: ArenaMark): void {
+  rewind(mark: ArenaSavepoint): void {
     assert(!this.#isSealed, "A sealed batch cannot be rewound");
     assert(mark.mutationCount <= this.#mutationCount, "A mark must lie before the end");
     const chunk = this.#full[mark.chunkCount];

@@ -1,9 +1,9 @@
 /** Decodes records from a byte stream with arbitrary chunk boundaries, and verifies their chain. */
 import { CronosError } from "../base/errors.ts";
-import { chainProblem, decodeRecord, recordHeaderBytes } from "./record.ts";
+import { describeChainMismatch, decodeRecord, recordHeaderBytes } from "./record.ts";
 import type { DecodedRecord } from "./record.ts";
 
-export class RecordStream {
+export class RecordStreamDecoder {
   readonly #bodyBytesMax: number;
   #previous: { readonly index: number; readonly crc: number };
   /** The buffered chunks of an incomplete record. */
@@ -40,7 +40,7 @@ export class RecordStream {
       if (decoded.kind !== "record") {
         throw this.#damaged(decoded.kind === "bad" ? decoded.problem : "there are only zeros");
       }
-      const problem = chainProblem(decoded, this.#previous);
+      const problem = describeChainMismatch(decoded, this.#previous);
       if (problem !== undefined) throw this.#damaged(problem);
       this.#previous = { index: decoded.record.index, crc: decoded.crc };
       at += decoded.byteLength;

@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { epoch, logIndex } from "../base/ids.ts";
-import { chainProblem, decodeRecord, encodeRecordHeader, recordHeaderBytes } from "./record.ts";
+import {
+  describeChainMismatch,
+  decodeRecord,
+  encodeRecordHeader,
+  recordHeaderBytes,
+} from "./record.ts";
 
 const bodyBytesMax = 1 << 20;
 
@@ -86,11 +91,17 @@ test("decodeRecord() distinguishes truncated, blank and corrupt input", () => {
   assert.equal(decodeRecord(bytes, 0, 99).kind, "bad");
 });
 
-test("chainProblem() refuses a gap and a fork", () => {
+test("describeChainMismatch() refuses a gap and a fork", () => {
   const first = encode(1, ["first"]);
   const second = decodeRecord(encode(2, ["second"], first.crc).bytes, 0, bodyBytesMax);
   assert.equal(second.kind, "record");
-  assert.equal(chainProblem(second, { index: 1, crc: first.crc }), undefined);
-  assert.match(chainProblem(second, { index: 2, crc: first.crc }) ?? "", /index is 2, after/);
-  assert.match(chainProblem(second, { index: 1, crc: 5 }) ?? "", /but record 1 is 00000005/);
+  assert.equal(describeChainMismatch(second, { index: 1, crc: first.crc }), undefined);
+  assert.match(
+    describeChainMismatch(second, { index: 2, crc: first.crc }) ?? "",
+    /index is 2, after/,
+  );
+  assert.match(
+    describeChainMismatch(second, { index: 1, crc: 5 }) ?? "",
+    /but record 1 is 00000005/,
+  );
 });

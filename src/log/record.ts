@@ -33,7 +33,7 @@ export interface DecodedRecord {
   readonly byteLength: number;
 }
 
-export type RecordDecoding =
+export type RecordDecodeResult =
   | DecodedRecord
   /** The input ends before the record does. Decoding needs at least `bytesNeeded` bytes. */
   | { readonly kind: "short"; readonly bytesNeeded: number }
@@ -75,9 +75,14 @@ export function encodeRecordHeader(record: LogAppend, chain: number): EncodedHea
 
 /**
  * Reads the record at `offset` of `bytes` and verifies its checksum. The body is a view of `bytes`.
- * Whether index and chain follow the record before is for the caller to check (chainProblem).
+ * Whether index and chain follow the record before is for the caller to check
+ * (describeChainMismatch).
  */
-export function decodeRecord(bytes: Buffer, offset: number, bodyBytesMax: number): RecordDecoding {
+export function decodeRecord(
+  bytes: Buffer,
+  offset: number,
+  bodyBytesMax: number,
+): RecordDecodeResult {
   const available = bytes.length - offset;
   if (available < recordHeaderBytes) return { kind: "short", bytesNeeded: recordHeaderBytes };
   if (isAllZeros(bytes, offset, offset + recordHeaderBytes)) return { kind: "blank" };
@@ -99,13 +104,13 @@ export function decodeRecord(bytes: Buffer, offset: number, bodyBytesMax: number
  * Returns the encoded header and body without copying. They are adjacent in the buffer that was
  * decoded.
  */
-export function recordBytes({ record, byteLength }: DecodedRecord): Buffer {
+export function encodedRecordView({ record, byteLength }: DecodedRecord): Buffer {
   const { buffer, byteOffset } = record.body;
   return Buffer.from(buffer, byteOffset - recordHeaderBytes, byteLength);
 }
 
 /** Returns the reason why a record cannot follow `previous`, or undefined if it can. */
-export function chainProblem(
+export function describeChainMismatch(
   decoded: DecodedRecord,
   previous: { readonly index: number; readonly crc: number },
 ): string | undefined {
@@ -130,7 +135,7 @@ function checkedRecord(
   bytes: Buffer,
   offset: number,
   sizes: { crc: number; byteLength: number },
-): RecordDecoding {
+): RecordDecodeResult {
   const index = readU64(bytes, offset + 8);
   const time = readU64(bytes, offset + 16);
   if (index === 0 || !Number.isSafeInteger(index) || !Number.isSafeInteger(time)) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressSpace, parseAddressSpace } from "./address-space.ts";
+import { readAddressSpace, parseAddressSpace } from "./address-space.ts";
 
 const limits = (soft: string) => `Limit      Soft Limit   Hard Limit   Units
 Max file locks            unlimited            unlimited            locks
@@ -24,7 +24,7 @@ test("parseAddressSpace() takes the lower of ulimit and the top of the address s
   assert.equal(parseAddressSpace({ limits: "", status: "", stat: "" }).limit, Infinity);
 });
 
-test("addressSpace() reports free address space in this process", () => {
-  const { limit, used } = addressSpace();
+test("readAddressSpace() reports free address space in this process", () => {
+  const { limit, used } = readAddressSpace();
   assert.ok(limit > used);
 });

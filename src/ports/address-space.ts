@@ -11,17 +11,17 @@ export interface AddressSpace {
 }
 
 /** The contents of these files in /proc/PID. A missing file is an empty string. */
-export interface ProcessFiles {
+export interface ProcFileContents {
   readonly limits: string;
   readonly status: string;
   readonly stat: string;
 }
 
-export function addressSpace(): AddressSpace {
+export function readAddressSpace(): AddressSpace {
   return parseAddressSpace({ limits: read("limits"), status: read("status"), stat: read("stat") });
 }
 
-export function parseAddressSpace({ limits, status, stat }: ProcessFiles): AddressSpace {
+export function parseAddressSpace({ limits, status, stat }: ProcFileContents): AddressSpace {
   const allowed = Number(/^Max address space +(\d+)/m.exec(limits)?.[1] ?? Infinity);
   // Field 28 is the address of the stack, which is at the top: near 2^39 on a Raspberry Pi.
   const top = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[25]) || Infinity;
@@ -30,6 +30,6 @@ export function parseAddressSpace({ limits, status, stat }: ProcessFiles): Addre
   return { limit: Math.min(allowed, top), isAdjustable: allowed < top, used };
 }
 
-function read(name: keyof ProcessFiles): string {
+function read(name: keyof ProcFileContents): string {
   return tryOrUndefined(() => readFileSync(`/proc/self/${name}`, "latin1")) ?? "";
 }

@@ -7,7 +7,7 @@ import { CronosError } from "../base/errors.ts";
 /**
  * Returns an error that names the file's owner, or undefined if ownership did not cause `thrown`.
  */
-export async function noAccessError(
+export async function fileOwnershipError(
   thrown: unknown,
   directory: string,
 ): Promise<CronosError | undefined> {

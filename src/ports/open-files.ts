@@ -18,10 +18,10 @@ export function isOutOfDescriptors(thrown: unknown): boolean {
  * Returns an OVERLOADED error with advice, or undefined if the open-file limit did not cause
  * `thrown`.
  */
-export function openFilesError(thrown: unknown, attempt: string): CronosError | undefined {
+export function openFileLimitError(thrown: unknown, attempt: string): CronosError | undefined {
   if (!isError(thrown)) return undefined;
   const state = advice[systemErrorCode(thrown) ?? ""];
-  if (state === undefined) return openFilesError(thrown.cause, attempt);
+  if (state === undefined) return openFileLimitError(thrown.cause, attempt);
   return new CronosError("OVERLOADED", `${attempt}: ${state}`, { cause: thrown });
 }
 
@@ -33,7 +33,7 @@ export function checkFreeDescriptors(count: number, attempt: string): void {
   } catch (thrown) {
     // The probe opens the executable because a chroot may lack /dev/null. Unrelated errors are
     // ignored.
-    const error = openFilesError(thrown, attempt);
+    const error = openFileLimitError(thrown, attempt);
     if (error !== undefined) throw error;
   } finally {
     for (const descriptor of descriptors) closeSync(descriptor);

@@ -14,7 +14,7 @@ export interface SimulatedHost extends Network {
   die(): void;
 }
 
-interface SimulatedNetworkParts {
+interface SimulatedNetworkDependencies {
   readonly clock: Clock;
   readonly random: Random;
   /** The maximum delivery delay. With 0, bytes arrive in the next tick of the event loop. */
@@ -22,10 +22,10 @@ interface SimulatedNetworkParts {
 }
 
 export class SimulatedNetwork {
-  readonly #wires: SimulatedNetworkParts;
+  readonly #wires: SimulatedNetworkDependencies;
   readonly #listeners = new Map<string, (end: Endpoint) => void>();
 
-  constructor(wires: SimulatedNetworkParts) {
+  constructor(wires: SimulatedNetworkDependencies) {
     this.#wires = wires;
   }
 
@@ -73,14 +73,14 @@ export class SimulatedNetwork {
 
 class Endpoint implements Channel {
   other: Endpoint | undefined;
-  readonly #wires: SimulatedNetworkParts;
+  readonly #wires: SimulatedNetworkDependencies;
   /** The chunks in flight to this endpoint. An undefined entry marks the close of the channel. */
   readonly #coming: (Buffer | undefined)[] = [];
   #reader: ChannelReader | undefined;
   #isPlanned = false;
   #isClosed = false;
 
-  constructor(wires: SimulatedNetworkParts) {
+  constructor(wires: SimulatedNetworkDependencies) {
     this.#wires = wires;
   }
 

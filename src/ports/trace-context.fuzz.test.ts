@@ -4,7 +4,7 @@ import { createTraceState, defaultTextMapGetter, ROOT_CONTEXT, trace } from "@op
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import fc from "fast-check";
 import { exampleTraceContext } from "../../test/support/recorded-spans.ts";
-import { parseTraceContext, traceFields } from "./trace-context.ts";
+import { parseTraceContext, formatTraceFields } from "./trace-context.ts";
 
 const digits = (length: number) =>
   fc.oneof(
@@ -34,13 +34,13 @@ test("parseTraceContext() reads a traceparent as the SDK does", () => {
   );
 });
 
-test("traceFields() writes what was read", () => {
+test("formatTraceFields() writes what was read", () => {
   const { traceparent, tracestate } = exampleTraceContext;
   const read = parseTraceContext(exampleTraceContext) ?? assert.fail("Not read");
-  assert.deepEqual(traceFields(read), { traceparent, tracestate });
+  assert.deepEqual(formatTraceFields(read), { traceparent, tracestate });
 });
 
-test("traceFields() writes only what a header can hold, whatever the state is", () => {
+test("formatTraceFields() writes only what a header can hold, whatever the state is", () => {
   const read = parseTraceContext(exampleTraceContext) ?? assert.fail("Not read");
   fc.assert(
     fc.property(fc.string({ unit: "binary", size: "+1" }), (text) => {
@@ -49,7 +49,7 @@ test("traceFields() writes only what a header can hold, whatever the state is", 
         assert.fail("Not read");
       const set = { ...read, traceState: createTraceState().set("a", text) };
       for (const each of [sent, set]) {
-        assert.match(traceFields(each).tracestate ?? "", /^[ -~]{0,512}$/);
+        assert.match(formatTraceFields(each).tracestate ?? "", /^[ -~]{0,512}$/);
       }
     }),
   );

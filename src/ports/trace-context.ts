@@ -59,7 +59,12 @@ export function parseTraceContext({
   return { ...read, traceState: createTraceState(tracestate) };
 }
 
-export function traceFields({ traceId, spanId, traceFlags, traceState }: SpanContext): TraceFields {
+export function formatTraceFields({
+  traceId,
+  spanId,
+  traceFlags,
+  traceState,
+}: SpanContext): TraceFields {
   const traceparent = `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, "0")}`;
   const tracestate = traceState?.serialize() ?? "";
   return tracestateForm.test(tracestate) ? { traceparent, tracestate } : { traceparent };
@@ -69,12 +74,12 @@ export function traceFields({ traceId, spanId, traceFlags, traceState }: SpanCon
  * Returns the fields that propagate the active span, whether or not it is sampled. Returns
  * undefined while serving a client that does not trace, so that its events are stored unchanged.
  */
-export function activeTrace(): TraceFields | undefined {
+export function activeTraceFields(): TraceFields | undefined {
   if (!isTracing()) return undefined;
   const active = context.active();
   const found = trace.getSpanContext(active);
   if (found === undefined || active.getValue(isCallerTracing) === false) return undefined;
-  return isSpanContextValid(found) ? traceFields(found) : undefined;
+  return isSpanContextValid(found) ? formatTraceFields(found) : undefined;
 }
 
 /**
@@ -90,7 +95,7 @@ export interface RequestSpan {
   within<T>(run: () => T): T;
 }
 
-/** Starts the tracing span of a request. `startTime` must come from spanTime(). */
+/** Starts the tracing span of a request. `startTime` must come from spanTimestampNow(). */
 export function startRequestSpan(
   name: string,
   options: Pick<SpanOptions, "attributes" | "startTime">,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { spanErrorType, RecordedSpans } from "../../test/support/recorded-spans.ts";
 import { CronosError } from "../base/errors.ts";
 import { RealClock } from "./real-clock.ts";
-import { inSpan, bindToCurrentTrace, isTracing, recordingSpan, untraced } from "./tracing.ts";
+import { inSpan, bindToCurrentTrace, isTracing, activeRecordingSpan, untraced } from "./tracing.ts";
 
 test("callbacks are not wrapped when there is no provider", () => {
   const run = (): void => {};
@@ -36,9 +36,9 @@ test("clock callbacks run outside any trace, and code that awaits them keeps its
   ];
   await spans.around("request", async () => {
     for (const plan of plans) {
-      const seen = await new Promise((resolve) => plan(() => resolve(recordingSpan())));
+      const seen = await new Promise((resolve) => plan(() => resolve(activeRecordingSpan())));
       assert.equal(seen, undefined);
-      assert.notEqual(recordingSpan(), undefined);
+      assert.notEqual(activeRecordingSpan(), undefined);
     }
   });
 });

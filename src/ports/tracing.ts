@@ -35,7 +35,7 @@ export function isTracing(): boolean {
  * Returns fractional Unix ms. The SDK starts spans at whole milliseconds, which could make a 0.3 ms
  * fsync appear outside of its request's span.
  */
-export function spanTime(): number {
+export function spanTimestampNow(): number {
   const monotonic = monotonicTime();
   const wall = wallTime();
   if (Math.abs(monotonic + lead - wall) > DRIFT_MS_MAX) lead = wall - monotonic;
@@ -45,11 +45,11 @@ export function spanTime(): number {
 export function startSpan(name: string, options: SpanOptions, parent: Context): Span {
   // Get the tracer each time, because a cached tracer would not notice a new provider.
   const tracer = trace.getTracer("cronosdb", productVersion);
-  return tracer.startSpan(name, { startTime: spanTime(), ...options }, parent);
+  return tracer.startSpan(name, { startTime: spanTimestampNow(), ...options }, parent);
 }
 
 /** Ends a span, and marks it as failed if `errorType` is given. */
-export function endSpan(span: Span, errorType?: string, time = spanTime()): void {
+export function endSpan(span: Span, errorType?: string, time = spanTimestampNow()): void {
   if (errorType !== undefined) {
     span.setAttribute("error.type", errorType).setStatus({ code: SpanStatusCode.ERROR });
   }
@@ -80,7 +80,7 @@ export async function inSpan<T>(
 }
 
 /** Returns the active span, if it is sampled and has not ended. */
-export function recordingSpan(): Span | undefined {
+export function activeRecordingSpan(): Span | undefined {
   const span = isTracing() ? trace.getActiveSpan() : undefined;
   return span?.isRecording() === true ? span : undefined;
 }

@@ -5,7 +5,7 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "./open-port.ts";
-import type { ClientSocket, OpenPort, PortAddress } from "./open-port.ts";
+import type { ClientSocket, PortOpener, PortAddress } from "./open-port.ts";
 import { TlsPort } from "./tls-port.ts";
 import type { ListenerTls } from "./tls-port.ts";
 
@@ -20,7 +20,7 @@ export interface AcceptOptions extends PortAddress {
   /** If set, clients must use TLS. */
   readonly tls?: Pick<ListenerTls, "content" | "refused"> | undefined;
   /** Supplies the connections. By default, the listener opens its own TCP port. */
-  readonly openPort?: OpenPort | undefined;
+  readonly openPort?: PortOpener | undefined;
 }
 
 export interface SocketListener extends PortAddress {

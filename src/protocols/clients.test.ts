@@ -5,13 +5,13 @@ import { openTestShard } from "../../test/support/test-shard.ts";
 import { Users } from "../engine/auth/users.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
-import { Clients } from "./clients.ts";
+import { ClientRegistry } from "./clients.ts";
 import type { Client } from "./clients.ts";
 
-test("Clients notifies only the clients of the user that was changed", async () => {
+test("ClientRegistry notifies only the clients of the user that was changed", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
-  const clients = new Clients(new RealClock(), users);
+  const clients = new ClientRegistry(new RealClock(), users);
   const told: string[] = [];
   const userChanged: Client["userChanged"] = ({ isDeleted, before }) => {
     told.push(`${isDeleted} ${before.isOn}`);

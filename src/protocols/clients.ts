@@ -13,7 +13,7 @@ import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import { ClientPause } from "./client-pause.ts";
-import { CommandRate } from "./resp/command-rate.ts";
+import { RateMeter } from "./resp/command-rate.ts";
 import { CommandStats } from "./resp/command-stats.ts";
 import { LatencyMonitor } from "./resp/latency-monitor.ts";
 import { Monitors } from "./resp/monitors.ts";
@@ -68,7 +68,7 @@ export interface Client {
 }
 
 /** Returns the initial values of the counters that CONFIG RESETSTAT resets. */
-export function zeroCounts() {
+export function initialClientCounters() {
   return {
     connections: 0,
     rejectedConnections: 0,
@@ -93,7 +93,7 @@ export function abortIfPermissionsLost(
   transaction.end(new CronosError("CONFLICT", text, { details: { reason: "void" } }));
 }
 
-export class Clients {
+export class ClientRegistry {
   readonly pause: ClientPause;
   readonly slowLog: SlowLog;
   /**
@@ -104,10 +104,10 @@ export class Clients {
   readonly stats = new CommandStats();
   readonly monitors: Monitors;
   /** The RESP connection and traffic counters. */
-  readonly counts = zeroCounts();
-  readonly rate = new CommandRate();
-  readonly inputRate = new CommandRate();
-  readonly outputRate = new CommandRate();
+  readonly counts = initialClientCounters();
+  readonly rate = new RateMeter();
+  readonly inputRate = new RateMeter();
+  readonly outputRate = new RateMeter();
   /** The shard's number of write operations at the last SAVE or BGSAVE. */
   writtenAtSave = 0;
   /** The values set by CONFIG SET, keyed by setting name. */

@@ -13,7 +13,7 @@ export type ConnectionEnds = Pick<
 >;
 
 /** The route from a shard's process to the meta shard, which serves the requests that it cannot. */
-export interface MetaRoute {
+export interface MetaShardRoute {
   /** Forwards a client's connection to the meta shard's process. Rejects with UNAVAILABLE. */
   connect(ends: ConnectionEnds): Promise<Duplex>;
 }

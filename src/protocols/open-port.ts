@@ -22,7 +22,7 @@ export interface RelayedConnection extends Duplex, ConnectionEndpoints {
 /** A client's connection: a direct socket, or a stream forwarded by another node. */
 export type ClientSocket = (Socket & Pick<ConnectionEndpoints, "clientState">) | RelayedConnection;
 
-export interface Acceptor {
+export interface ConnectionAcceptor {
   /** Accepts a connection that a client made directly to the port. */
   accept(socket: Socket): void;
   /**
@@ -54,14 +54,14 @@ export interface ConnectionHandover {
   keep(socket: ClientSocket): Promise<void>;
 }
 
-export interface OpenPort {
-  (address: PortAddress, acceptor: Acceptor): Promise<OpenedPort>;
+export interface PortOpener {
+  (address: PortAddress, acceptor: ConnectionAcceptor): Promise<OpenedPort>;
   /** Holds connections during a handover. It is set only on a cluster node. */
   readonly keeper?: ConnectionHandover | undefined;
 }
 
 /** Opens a TCP port. Rejects with the system's error, such as EADDRINUSE. */
-export const openPort: OpenPort = async ({ host, port }, acceptor) => {
+export const openPort: PortOpener = async ({ host, port }, acceptor) => {
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
     acceptor.accept(socket);
   });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withoutSecrets } from "./secret-words.ts";
+import { redactSecrets } from "./secret-words.ts";
 
-test("withoutSecrets() hides passwords and nothing else", () => {
+test("redactSecrets() hides passwords and nothing else", () => {
   const cases: readonly (readonly [sent: string, shown: string])[] = [
     ["AUTH pw", "AUTH *"],
     ["auth ann pw", "auth * *"],
@@ -18,8 +18,8 @@ test("withoutSecrets() hides passwords and nothing else", () => {
     ["SET auth password", "SET auth password"],
   ];
   for (const [sent, shown] of cases) {
-    const words = withoutSecrets(sent.split(" ").map((word) => Buffer.from(word)));
+    const words = redactSecrets(sent.split(" ").map((word) => Buffer.from(word)));
     assert.equal(words.join(" ").replaceAll("(redacted)", "*"), shown);
   }
-  assert.deepEqual(withoutSecrets([]), []);
+  assert.deepEqual(redactSecrets([]), []);
 });

@@ -15,7 +15,7 @@ const secretsOf: Readonly<Record<string, (words: readonly string[], at: number) 
   "series.stream": (words, at) => at === 2 && /password/i.test(words[at] ?? ""),
 };
 
-export function withoutSecrets(words: readonly Buffer[]): readonly Buffer[] {
+export function redactSecrets(words: readonly Buffer[]): readonly Buffer[] {
   const name = words[0]?.toString("latin1").toLowerCase() ?? "";
   const isSecret = Object.hasOwn(secretsOf, name) ? secretsOf[name] : undefined;
   if (isSecret === undefined) return words;

@@ -6,7 +6,7 @@ import { closedReply, PipeClient } from "../../test/support/pipe-client.ts";
 import { encodeRespRequest } from "../../test/support/resp-connection.ts";
 import { untilEqual } from "../../test/support/until.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import type { ClientSocket, OpenPort } from "./open-port.ts";
+import type { ClientSocket, PortOpener } from "./open-port.ts";
 import { commandTable } from "./resp/commands.ts";
 import { listenResp } from "./resp/listen.ts";
 
@@ -21,7 +21,7 @@ async function changingPort(t: TestContext) {
   const kept = new Set<ClientSocket>([admin.socket, client.socket]);
   const keeper = { keeps: () => true, keep: async (socket: ClientSocket) => void kept.add(socket) };
   const listen = (meanwhile: string) => {
-    const open: OpenPort = async (address, acceptor) => {
+    const open: PortOpener = async (address, acceptor) => {
       acceptor.acceptRelayed(admin.socket);
       await admin.call(meanwhile);
       if (kept.delete(client.socket)) acceptor.acceptRelayed(client.socket);

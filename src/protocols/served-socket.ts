@@ -78,7 +78,7 @@ export class ServedSocket {
   async #handOver(client: SuspendedClient): Promise<void> {
     const socket = this.#socket;
     if (socket.destroyed || socket.readableEnded) return socket.destroySoon();
-    return this.#keeper?.keep(restoreClient(socket.pause(), client));
+    return this.#keeper?.keep(restoreSuspendedClient(socket.pause(), client));
   }
 
   #release(): void {
@@ -87,7 +87,10 @@ export class ServedSocket {
 }
 
 /** Prepares a socket that is not being read for its next listener. */
-export function restoreClient(socket: ClientSocket, client: SuspendedClient): ClientSocket {
+export function restoreSuspendedClient(
+  socket: ClientSocket,
+  client: SuspendedClient,
+): ClientSocket {
   if (client.unread.length > 0) socket.unshift(client.unread);
   return Object.assign(socket, { clientState: client.state });
 }

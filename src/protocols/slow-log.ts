@@ -3,7 +3,7 @@
  * transaction. It excludes waiting for the disk, and the intended wait of a blocking command.
  */
 import type { Clock } from "../ports/clock.ts";
-import { withoutSecrets } from "./secret-words.ts";
+import { redactSecrets } from "./secret-words.ts";
 
 /** Redis' limits on the number and size of the arguments in an entry. */
 const ARGUMENTS_MAX = 32;
@@ -65,7 +65,7 @@ export class SlowLog {
       id: this.#lastId++,
       at: this.#clock.now(),
       durationMs,
-      words: shortened(withoutSecrets(words())),
+      words: shortened(redactSecrets(words())),
       client: client.remoteAddress,
       clientName: client.name,
     });

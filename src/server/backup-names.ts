@@ -22,7 +22,7 @@ export function backupName(time: number, databaseId: string): string {
 }
 
 /** Returns the backups among the given file names, oldest first. */
-export function backupFiles(names: readonly string[]): BackupFile[] {
+export function parseBackupFileNames(names: readonly string[]): BackupFile[] {
   const files = names.flatMap((name) => {
     const [, hour, minute, second, databaseId, part] = pattern.exec(name) ?? [];
     const time = hour === undefined ? Number.NaN : Date.parse(`${hour}:${minute}:${second}Z`);

@@ -10,7 +10,7 @@ import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { ListenerTls, TlsCredentials } from "../protocols/tls-port.ts";
 import { readTls, tlsFilesSnapshot } from "./config/read-tls.ts";
-import type { CheckedTls } from "./config/read-tls.ts";
+import type { ValidatedTlsCredentials } from "./config/read-tls.ts";
 import type { TlsFiles, TlsSettings } from "./config/server-config.ts";
 import type { ServerLog } from "./server.ts";
 
@@ -19,19 +19,19 @@ const pollMs = 10_000;
 /** How long before the expiry warnings start; at most a quarter of the certificate's lifetime. */
 const warnMsMax = 14 * 86_400_000;
 
-export interface CertificateParts {
+export interface CertificateDependencies {
   readonly clock: Clock;
   readonly log: ServerLog;
   /** The certificate as another process has read it, which is used until the files change. */
-  readonly checked?: CheckedTls | undefined;
+  readonly checked?: ValidatedTlsCredentials | undefined;
 }
 
 export class Certificate implements ListenerTls {
   readonly isOnly: boolean;
   #files: TlsFiles;
-  readonly #parts: CertificateParts;
+  readonly #parts: CertificateDependencies;
   readonly #refusals: ThrottledWarnings;
-  #current: CheckedTls;
+  #current: ValidatedTlsCredentials;
   /** The content of the files when they were last read, used to detect changes. */
   #seen: string | undefined;
   /** The last warning that was logged about the validity. */
@@ -39,7 +39,7 @@ export class Certificate implements ListenerTls {
   #timer: Timer | undefined;
 
   /** Loads the certificate. Throws INVALID_ARGUMENT, naming the setting and the file. */
-  constructor(files: TlsSettings, parts: CertificateParts) {
+  constructor(files: TlsSettings, parts: CertificateDependencies) {
     this.#files = files;
     this.#parts = parts;
     const { clock, log } = parts;
@@ -55,7 +55,7 @@ export class Certificate implements ListenerTls {
     return this.#current.content;
   }
 
-  get checked(): CheckedTls {
+  get checked(): ValidatedTlsCredentials {
     return this.#current;
   }
 
@@ -125,7 +125,7 @@ export class Certificate implements ListenerTls {
   }
 }
 
-function warningOf({ validFrom, validTo }: CheckedTls, now: number): string {
+function warningOf({ validFrom, validTo }: ValidatedTlsCredentials, now: number): string {
   if (now >= validTo) return `has expired at ${isoTime(validTo)}: clients reject it`;
   if (now < validFrom) return `is not valid before ${isoTime(validFrom)}: clients reject it`;
   const isSoon = validTo - now < Math.min(warnMsMax, (validTo - validFrom) / 4);

@@ -6,7 +6,7 @@ import { hostname, networkInterfaces } from "node:os";
 import type { NodeConnectionOptions } from "../cluster/connect-node.ts";
 import { hostAndPort } from "../log/jetstream/nats-address.ts";
 import { defaultLogBytesMax } from "./config/nats-settings.ts";
-import { credentialsReader } from "./config/read-credentials.ts";
+import { createCredentialsReader } from "./config/read-credentials.ts";
 import { checkClientTls } from "./config/read-tls.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
@@ -26,7 +26,7 @@ export function clusterJoinOptions(
     deadlines: { timeoutMs },
   } = cluster;
   if (tls !== undefined) checkClientTls(tls);
-  const credentials = cluster.credentials && credentialsReader(cluster.credentials);
+  const credentials = cluster.credentials && createCredentialsReader(cluster.credentials);
   const access = { servers, clusterName, monitors, tls, credentials, timeoutMs };
   const { logBytesMax = defaultLogBytesMax } = cluster;
   const own = { shard: String(shard), node: config.engine.nodeId, zone: cluster.zone };

@@ -7,8 +7,8 @@ import { must } from "../base/assert.ts";
 import { openPort } from "../protocols/open-port.ts";
 import { ClusterServer } from "./cluster-server.ts";
 import { readSettings } from "./config/read-settings.ts";
-import { serverConfig } from "./config/server-config.ts";
-import { serverParts } from "./server-parts.ts";
+import { buildServerConfig } from "./config/server-config.ts";
+import { createServerDependencies } from "./server-parts.ts";
 
 test("ClusterServer releases its ports if NATS is unreachable", async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "cronosdb-server-"));
@@ -25,10 +25,10 @@ test("ClusterServer releases its ports if NATS is unreachable", async (t) => {
     "http-addr": "off",
     "resp-addr": `127.0.0.1:${free.port}`,
   };
-  const config = serverConfig(readSettings({ flags, environment: {} }).values);
+  const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
   const cluster = must(config.cluster);
   const log = (): void => {};
-  const parts = { ...serverParts(), log: { info: log, warn: log, error: log } };
+  const parts = { ...createServerDependencies(), log: { info: log, warn: log, error: log } };
   const onReady = (): void => assert.fail("It cannot be ready");
   const starting = ClusterServer.start({ config, cluster, parts, onReady, patienceMs: 0 });
   await assert.rejects(starting, { code: "UNAVAILABLE" });

@@ -25,7 +25,7 @@ import { reachableAddress } from "./reachable-address.ts";
 import { sendPoints } from "./send-points.ts";
 import { ServerBackups } from "./server-backups.ts";
 import { Server } from "./server.ts";
-import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "./server.ts";
+import type { MultiShardServices, ListenContext, ReadyLine, ServerDependencies } from "./server.ts";
 
 type Follow = NonNullable<OpenNodeOptions["follow"]>;
 
@@ -37,7 +37,7 @@ const cutOffText = "This node is cut off from the cluster: use another node";
 export interface ClusterServerOptions {
   readonly config: ServerConfig;
   readonly cluster: ClusterConfig;
-  readonly parts: ServerParts;
+  readonly parts: ServerDependencies;
   /** The timeout for reaching the NATS servers at startup. */
   readonly patienceMs?: number;
   /** Called once, when the node starts to serve clients. */
@@ -50,9 +50,13 @@ export interface ClusterServerOptions {
 }
 
 export interface NodeShardHooks {
-  readonly sharedPort: JoinedShards["sharedPort"];
+  readonly sharedPort: MultiShardServices["sharedPort"];
   /** Connects the engine to the other shards when this node becomes the leader. */
-  join(engine: Engine, context: ListenContext, node: RunningClusterNode): Promise<JoinedShards>;
+  join(
+    engine: Engine,
+    context: ListenContext,
+    node: RunningClusterNode,
+  ): Promise<MultiShardServices>;
   /** Called when this node becomes a follower. Returns a function that stops following. */
   follow(engine: Engine, announced: () => ReplicaAssignment | undefined): () => void;
   readonly serveCopy: ServeReplica;

@@ -13,12 +13,12 @@ import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { clusterJoinOptions } from "./cluster-join-options.ts";
 import type { ServerConfig } from "./config/server-config.ts";
-import type { ServerParts } from "./server.ts";
+import type { ServerDependencies } from "./server.ts";
 
-type Parts = Pick<ServerParts, "clock" | "log">;
+type Dependencies = Pick<ServerDependencies, "clock" | "log">;
 
 /** Converts a cluster node's data directory so that it can be opened standalone. */
-export async function detachFromCluster(config: ServerConfig, parts: Parts): Promise<void> {
+export async function detachFromCluster(config: ServerConfig, parts: Dependencies): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   const { dataDir } = config;
   if ((await listNonMetaShards(options.disk, dataDir)).length > 0) {
@@ -30,7 +30,10 @@ export async function detachFromCluster(config: ServerConfig, parts: Parts): Pro
 /**
  * Brings a stopped node's shards to the same point in time. Rejects if NATS is unreachable or slow.
  */
-export async function alignShardsAtShutdown(config: ServerConfig, parts: Parts): Promise<void> {
+export async function alignShardsAtShutdown(
+  config: ServerConfig,
+  parts: Dependencies,
+): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   await withStoppedShards(config.dataDir, options, async (shards) => {
     // Do nothing if a shard still has a local log, as it was stopped before it joined the cluster.
@@ -39,7 +42,7 @@ export async function alignShardsAtShutdown(config: ServerConfig, parts: Parts):
   });
 }
 
-function optionsOf(config: ServerConfig, { clock, log }: Parts) {
+function optionsOf(config: ServerConfig, { clock, log }: Dependencies) {
   const { cluster, engine } = config;
   const disk = new RealDisk();
   const warn = (message: string): void => log.warn({}, message);

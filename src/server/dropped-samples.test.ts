@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { droppedSamplesReporter } from "./dropped-samples.ts";
+import { createDroppedSamplesReporter } from "./dropped-samples.ts";
 
-test("droppedSamplesReporter() counts every loss, and logs the first of each reason", () => {
+test("createDroppedSamplesReporter() counts every loss, and logs the first of each reason", () => {
   const lines: string[] = [];
   let total = 0;
-  const report = droppedSamplesReporter({
+  const report = createDroppedSamplesReporter({
     clock: new SimulatedClock(),
     warn: (line) => lines.push(line),
     count: ({ count }) => (total += count),

@@ -5,7 +5,7 @@ import type { DroppedSamples } from "../protocols/http/influx/dropped-samples.ts
 
 const senders = { prometheus: "Prometheus remote write", otlp: "OTLP" } as const;
 
-export function droppedSamplesReporter(parts: {
+export function createDroppedSamplesReporter(parts: {
   readonly clock: Clock;
   readonly warn: (message: string) => void;
   readonly count: (dropped: DroppedSamples) => void;

@@ -2,19 +2,19 @@
  * Starts a listener with its first connection. Building the HTTP routes takes about 100 ms, for
  * which the clients of all protocols would otherwise wait at each change of the leader.
  */
-import type { Acceptor, ClientSocket, OpenPort } from "../protocols/open-port.ts";
+import type { ConnectionAcceptor, ClientSocket, PortOpener } from "../protocols/open-port.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { Listener } from "./server.ts";
 
 export async function listenLazily(
   address: ListenAddress,
-  openPort: OpenPort,
-  start: (openPort: OpenPort) => Promise<Listener>,
+  openPort: PortOpener,
+  start: (openPort: PortOpener) => Promise<Listener>,
 ): Promise<Listener> {
   let starting: Promise<unknown> | undefined;
   let listener: Listener | undefined;
-  let acceptor: Acceptor | undefined;
-  const attach: OpenPort = async (_, given) => {
+  let acceptor: ConnectionAcceptor | undefined;
+  const attach: PortOpener = async (_, given) => {
     acceptor = given;
     return { ...address, close: async () => {} };
   };

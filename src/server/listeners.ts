@@ -14,7 +14,7 @@ import type { ListenContext, Listener, StartListener } from "./server.ts";
 import type { ConnectionlessCommands } from "../protocols/resp/connectionless-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { webSettings } from "./web-settings.ts";
-import { droppedSamplesReporter } from "./dropped-samples.ts";
+import { createDroppedSamplesReporter } from "./dropped-samples.ts";
 
 export const listenerStarters: Readonly<Record<ListenerName, StartListener>> = {
   grpc: startGrpc,
@@ -86,7 +86,7 @@ async function startHttp(address: ListenAddress, context: ListenContext): Promis
   const streams = open && { streams: { open, clock: context.clock } };
   const { requests } = context;
   const served = { writes, queries, access, requests, limits: context.engine.limits, ...streams };
-  const onDropped = droppedSamplesReporter({
+  const onDropped = createDroppedSamplesReporter({
     clock: context.clock,
     warn: (message) => context.log.warn({}, message),
     count: (dropped) => context.metrics.samplesDropped(dropped),

@@ -6,13 +6,13 @@ import { test } from "node:test";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { Acceptor, RelayedConnection } from "../protocols/open-port.ts";
+import type { ConnectionAcceptor, RelayedConnection } from "../protocols/open-port.ts";
 import { readSettings } from "./config/read-settings.ts";
-import { serverConfig } from "./config/server-config.ts";
+import { buildServerConfig } from "./config/server-config.ts";
 import { NodePorts } from "./node-ports.ts";
 
 const flags = { "grpc-addr": "off", "http-addr": "127.0.0.1:0", "resp-addr": "off" };
-const config = serverConfig(readSettings({ flags, environment: {} }).values);
+const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
 const address = { host: "", port: 0 };
 
 function relayed(): RelayedConnection {
@@ -27,7 +27,7 @@ test("client connections wait for any server, and relayed connections wait for a
   const ports = await NodePorts.open(config, clock);
   const { port = 0 } = ports.address("http") ?? {};
   const taken: string[] = [];
-  const acceptor = (name: string): Acceptor => ({
+  const acceptor = (name: string): ConnectionAcceptor => ({
     accept: (socket) => {
       taken.push(`${name} ${socket.remotePort}`);
       socket.destroy();
@@ -79,7 +79,7 @@ test("a connection that no server accepts is closed after a timeout", async (t) 
   const closed = once(client, "close");
   await clock.advance(20_000);
   await closed;
-  const taken = serverConfig(
+  const taken = buildServerConfig(
     readSettings({
       flags: { ...flags, "http-addr": `127.0.0.1:${ports.address("http")?.port}` },
       environment: {},

@@ -14,11 +14,11 @@ import { NodeStream } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type {
-  Acceptor,
+  ConnectionAcceptor,
   ConnectionHandover,
   ClientSocket,
   OpenedPort,
-  OpenPort,
+  PortOpener,
   RelayedConnection,
 } from "../protocols/open-port.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
@@ -39,7 +39,7 @@ const WAITING_MAX = 10_000;
 
 interface WaitingConnection {
   readonly needsLeader: boolean;
-  take(acceptor: Acceptor): void;
+  take(acceptor: ConnectionAcceptor): void;
   refuse(): void;
 }
 
@@ -61,7 +61,7 @@ export class NodePorts {
   static async open(
     config: ServerConfig,
     clock: Clock,
-    shared?: (name: ListenerName) => OpenPort | undefined,
+    shared?: (name: ListenerName) => PortOpener | undefined,
   ): Promise<NodePorts> {
     const ports = new Map<string, NodePort>();
     for (const name of portNames) {
@@ -85,7 +85,7 @@ export class NodePorts {
   }
 
   /** Returns the function with which a Server's listener takes over the open port. */
-  opener(name: ListenerName, leads: boolean): OpenPort | undefined {
+  opener(name: ListenerName, leads: boolean): PortOpener | undefined {
     const port = this.#ports.get(name);
     if (port === undefined) return undefined;
     const keeper: ConnectionHandover = {
@@ -95,7 +95,7 @@ export class NodePorts {
       },
       keep: async (each) => (each instanceof NodeStream ? each.returnClient() : port.take(each)),
     };
-    const open: OpenPort = async (_address, acceptor) => port.serve(acceptor, leads);
+    const open: PortOpener = async (_address, acceptor) => port.serve(acceptor, leads);
     return Object.assign(open, { keeper });
   }
 
@@ -126,7 +126,7 @@ class NodePort {
   readonly #clock: Clock;
   readonly #waitMs: number;
   #opened: OpenedPort | undefined;
-  #serving: { readonly acceptor: Acceptor; readonly leads: boolean } | undefined;
+  #serving: { readonly acceptor: ConnectionAcceptor; readonly leads: boolean } | undefined;
   readonly #waiting = new Set<WaitingConnection>();
   readonly #sockets = new Set<ClientSocket>();
   #isClosed = false;
@@ -141,7 +141,7 @@ class NodePort {
     return this.#opened;
   }
 
-  async open(address: ListenAddress, open: OpenPort): Promise<void> {
+  async open(address: ListenAddress, open: PortOpener): Promise<void> {
     this.#opened = await open(address, {
       accept: (socket) => this.#accept(socket, (acceptor) => acceptor.accept(socket)),
       acceptRelayed: (each) => this.take(each),
@@ -154,7 +154,7 @@ class NodePort {
   }
 
   /** Hands the port and its waiting connections to a Server, replacing the previous Server. */
-  serve(acceptor: Acceptor, leads: boolean): OpenedPort {
+  serve(acceptor: ConnectionAcceptor, leads: boolean): OpenedPort {
     const serving = { acceptor, leads };
     this.#serving = serving;
     for (const waiting of this.#waiting) {
@@ -170,7 +170,7 @@ class NodePort {
   }
 
   acceptRelayed(connection: RelayedConnection): void {
-    const take = (acceptor: Acceptor): void => {
+    const take = (acceptor: ConnectionAcceptor): void => {
       if (connection.destroyed) return;
       connection.accept?.();
       acceptor.acceptRelayed(connection);

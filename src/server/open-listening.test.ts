@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { listenConfig } from "./config/listen-config.ts";
-import { openListening } from "./open-listening.ts";
+import { configFromListenOptions } from "./config/listen-config.ts";
+import { openWithListeners } from "./open-listening.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "cronosdb-listen-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -12,7 +12,7 @@ after(() => rmSync(folder, { recursive: true }));
 test("a password applies to network clients, and cannot be dropped by accident", async (t) => {
   const path = join(folder, "password");
   const listen = { http: ":0", password: "secret" };
-  const { engine: db, addresses } = await openListening(path, { listen });
+  const { engine: db, addresses } = await openWithListeners(path, { listen });
   t.after(() => db.close());
   await db.keys.set("a", "1");
   const url = `http://${addresses.http}/api/v1/topics`;
@@ -21,14 +21,17 @@ test("a password applies to network clients, and cannot be dropped by accident",
   assert.equal((await fetch(url, { headers })).status, 200);
   await db.close();
 
-  const unprotected = openListening(path, { listen: { http: ":0" } });
+  const unprotected = openWithListeners(path, { listen: { http: ":0" } });
   await assert.rejects(unprotected, /listen.password.*listen.insecure/);
-  await (await openListening(path, { listen: { http: ":0", insecure: true } })).engine.close();
+  await (await openWithListeners(path, { listen: { http: ":0", insecure: true } })).engine.close();
 });
 
 test("an address other than loopback needs a password or insecure", () => {
   const http = "0.0.0.0:0";
-  assert.throws(() => listenConfig({ http }), /listen.http "0.0.0.0:0": expected a loopback/);
-  assert.equal(listenConfig({ http, password: "secret" }).http?.host, "0.0.0.0");
-  assert.equal(listenConfig({ http, insecure: true }).grpc, undefined);
+  assert.throws(
+    () => configFromListenOptions({ http }),
+    /listen.http "0.0.0.0:0": expected a loopback/,
+  );
+  assert.equal(configFromListenOptions({ http, password: "secret" }).http?.host, "0.0.0.0");
+  assert.equal(configFromListenOptions({ http, insecure: true }).grpc, undefined);
 });

@@ -16,12 +16,16 @@ import { RealClock } from "../ports/real-clock.ts";
 import { untraced } from "../ports/tracing.ts";
 import { openEmbedded } from "../sharding/open-embedded.ts";
 import { isLoopback } from "./config/listen-address.ts";
-import { libraryListeners, listenConfig, withOptionNames } from "./config/listen-config.ts";
+import {
+  embeddedListenerNames,
+  configFromListenOptions,
+  translateSettingNames,
+} from "./config/listen-config.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { consoleFolder } from "./console-folder.ts";
 import { listenerStarters } from "./listeners.ts";
 import { Server } from "./server.ts";
-import type { ServerLog, ServerParts } from "./server.ts";
+import type { ServerLog, ServerDependencies } from "./server.ts";
 
 export interface ListeningEngine {
   /** The open database. Closing it also closes the listeners. */
@@ -29,13 +33,20 @@ export interface ListeningEngine {
   readonly addresses: ListenAddresses;
 }
 
-export async function openListening(path: string, options: OpenOptions): Promise<ListeningEngine> {
+export async function openWithListeners(
+  path: string,
+  options: OpenOptions,
+): Promise<ListeningEngine> {
   checkClock(path, options);
   const settings = resolveEngineSettings(options.settings);
-  const config = { ...listenConfig(must(options.listen)), dataDir: path, engine: settings };
+  const config = {
+    ...configFromListenOptions(must(options.listen)),
+    dataDir: path,
+    engine: settings,
+  };
   const { metrics, warn } = resolveMetricsAndWarn(options);
   let opened: Engine | undefined;
-  const parts: ServerParts = {
+  const parts: ServerDependencies = {
     clock: new RealClock(),
     log: logTo(warn),
     listeners: listenerStarters,
@@ -52,7 +63,7 @@ export async function openListening(path: string, options: OpenOptions): Promise
   const engine = must(opened);
   engine.closeListeners = () => server.stopListening();
   warnOfLimitations(config, warn);
-  const addresses = libraryListeners.flatMap((name) => {
+  const addresses = embeddedListenerNames.flatMap((name) => {
     const address = server.readyLine[name];
     return address === null ? [] : [[name, address] as const];
   });
@@ -72,7 +83,7 @@ function warnOfLimitations(config: ServerConfig, warn: (message: string) => void
     warn("The console is not available inside a bundle: mark the package cronosdb as external");
   }
   if (config.respPassword === undefined) return;
-  for (const name of libraryListeners) {
+  for (const name of embeddedListenerNames) {
     const address = config[name];
     if (address === undefined || isLoopback(address.host)) continue;
     warn(`Passwords are sent in plain text to listen.${name}: for TLS, use cronosdb serve`);
@@ -82,7 +93,7 @@ function warnOfLimitations(config: ServerConfig, warn: (message: string) => void
 function logTo(warn: (message: string) => void): ServerLog {
   const report = (details: object, text: string): void => {
     const suffix = Object.keys(details).length === 0 ? "" : `: ${inspect(details)}`;
-    warn(withOptionNames(text) + suffix);
+    warn(translateSettingNames(text) + suffix);
   };
   return { info: () => {}, warn: report, error: report };
 }
@@ -102,9 +113,9 @@ function both(first: EngineMetrics, second: EngineMetrics): EngineMetrics {
 
 function libraryError(error: unknown): unknown {
   if (!isCronosError(error)) return error;
-  const message = withOptionNames(error.message);
+  const message = translateSettingNames(error.message);
   if (message === error.message) return error;
-  const name = libraryListeners.find((each) => error.details?.["field"] === `${each}-addr`);
+  const name = embeddedListenerNames.find((each) => error.details?.["field"] === `${each}-addr`);
   const details = { ...error.details, ...(name && { field: `open() options.listen.${name}` }) };
   return new CronosError(error.code, message, { cause: error.cause, details });
 }

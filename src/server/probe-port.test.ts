@@ -6,7 +6,7 @@ import { freePort } from "../../test/support/real-server.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { Acceptor } from "../protocols/open-port.ts";
+import type { ConnectionAcceptor } from "../protocols/open-port.ts";
 import { ProbePort, PROBE_RESPONDER_DELAY_MS } from "./probe-port.ts";
 
 async function setUp(phase: "starting" | "stopping") {
@@ -21,7 +21,7 @@ async function setUp(phase: "starting" | "stopping") {
     response.setHeader("connection", "close").end("served");
   });
   const accept = (socket: unknown): void => void listener.emit("connection", socket);
-  const acceptor: Acceptor = { accept, acceptRelayed: accept };
+  const acceptor: ConnectionAcceptor = { accept, acceptRelayed: accept };
   return { address, clock, probes, get, acceptor };
 }
 

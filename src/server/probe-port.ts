@@ -12,8 +12,13 @@ import type { Socket } from "node:net";
 import type { Timer } from "../ports/clock.ts";
 import { listenAddressesOf } from "../protocols/http/tls-connections.ts";
 import { openPort } from "../protocols/open-port.ts";
-import type { Acceptor, OpenedPort, OpenPort, PortAddress } from "../protocols/open-port.ts";
-import { probeResponder } from "./probe-responder.ts";
+import type {
+  ConnectionAcceptor,
+  OpenedPort,
+  PortOpener,
+  PortAddress,
+} from "../protocols/open-port.ts";
+import { createProbeResponder } from "./probe-responder.ts";
 import type { ProbeResponder, ProbeResponderOptions } from "./probe-responder.ts";
 
 export const PROBE_RESPONDER_DELAY_MS = 1_000;
@@ -30,7 +35,7 @@ export class ProbePort {
    */
   #address: PortAddress | undefined;
   #opened: Promise<OpenedPort | undefined> = Promise.resolve(undefined);
-  #acceptor: Acceptor | undefined;
+  #acceptor: ConnectionAcceptor | undefined;
   #responder: ProbeResponder | undefined;
 
   constructor(address: PortAddress | undefined, options: ProbeResponderOptions) {
@@ -53,7 +58,7 @@ export class ProbePort {
   }
 
   /** Opens the HTTP port for the server. If it is open already, no connection is lost. */
-  readonly openPort: OpenPort = async (address, acceptor) => {
+  readonly openPort: PortOpener = async (address, acceptor) => {
     const opened = await this.#claim();
     this.#acceptor = acceptor;
     const { host, port, close } = opened ?? (await this.#listen(address));
@@ -64,7 +69,7 @@ export class ProbePort {
    * Returns a function with which the HTTP listener takes over the bound port, or undefined if the
    * listener must bind the port itself.
    */
-  async handOver(): Promise<OpenPort | undefined> {
+  async handOver(): Promise<PortOpener | undefined> {
     if ((await this.#claim()) === undefined) return undefined;
     return async (address, acceptor) => {
       return { ...(await this.openPort(address, acceptor)), host: address.host };
@@ -107,7 +112,7 @@ export class ProbePort {
   }
 
   #answer(socket: Socket): void {
-    (this.#responder ??= probeResponder(this.#options)).answer(socket);
+    (this.#responder ??= createProbeResponder(this.#options)).answer(socket);
   }
 
   /**
@@ -115,7 +120,7 @@ export class ProbePort {
    * work.
    */
   async #listen({ host, port }: PortAddress): Promise<OpenedPort> {
-    const acceptor: Acceptor = {
+    const acceptor: ConnectionAcceptor = {
       accept: (socket) => this.admit(socket, () => this.#acceptor?.accept(socket)),
       acceptRelayed: (connection) => this.#acceptor?.acceptRelayed(connection),
     };

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { CertificateAuthority } from "../../test/support/certificates.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { probeResponder } from "./probe-responder.ts";
+import { createProbeResponder } from "./probe-responder.ts";
 
 for (const isOnly of [false, true]) {
   test(`probeResponder() serves paused sockets with TLS, tls-only ${isOnly}`, async (t) => {
@@ -15,7 +15,7 @@ for (const isOnly of [false, true]) {
     const { cert, key } = authority.issue();
     const tls = { content: { cert: Buffer.from(cert), key: Buffer.from(key) }, isOnly };
     const clock = new RealClock();
-    const responder = probeResponder({ phase: "starting", prefix: "", tls, clock });
+    const responder = createProbeResponder({ phase: "starting", prefix: "", tls, clock });
     const server = createServer({ pauseOnConnect: true }, responder.answer);
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.after(() => void (responder.close(), server.close()));

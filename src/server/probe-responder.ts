@@ -26,7 +26,7 @@ export interface ProbeResponder {
   close(): void;
 }
 
-export function probeResponder(options: ProbeResponderOptions): ProbeResponder {
+export function createProbeResponder(options: ProbeResponderOptions): ProbeResponder {
   const { tls, clock } = options;
   const server = createServer((request, response) => {
     const [status, body] = responseTo(request, options);

@@ -5,7 +5,7 @@ import { until } from "../../test/support/until.ts";
 import { Users } from "../engine/auth/users.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
-import { serverConfig } from "./config/server-config.ts";
+import { buildServerConfig } from "./config/server-config.ts";
 import { applyPasswordSettings } from "./protection.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
@@ -18,7 +18,7 @@ async function setUp() {
   const start = async (flags: Flags = {}): Promise<{ users: Users; warnings: string[] }> => {
     const users = new Users(shard, new SeededRandom(1));
     const warnings: string[] = [];
-    const config = serverConfig(readSettings({ flags, environment: {} }).values);
+    const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
     await applyPasswordSettings(users, config, (text) => void warnings.push(text));
     return { users, warnings };
   };

@@ -4,13 +4,13 @@ import type { Users } from "../engine/auth/users.ts";
 import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 
-export interface RefusedLoginParts {
+export interface RefusedLoginDependencies {
   readonly metrics: EngineMetrics;
   readonly clock: Clock;
   readonly warn: (message: string) => void;
 }
 
-export function reportRefusedLogins(users: Users, parts: RefusedLoginParts): void {
+export function reportRefusedLogins(users: Users, parts: RefusedLoginDependencies): void {
   const warnings = new ThrottledWarnings(parts);
   users.denials.onEntry(({ reason, user, client }) => {
     if (reason !== "auth") return;

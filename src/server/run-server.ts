@@ -15,7 +15,7 @@ import { Certificate } from "./certificate.ts";
 import type { SettingValues } from "./config/declaration.ts";
 import { listenerNames, parseListenAddress } from "./config/listen-address.ts";
 import { writeReadyFile } from "./config/ready-file.ts";
-import { settingsAfterDetach, serverConfig } from "./config/server-config.ts";
+import { settingsAfterDetach, buildServerConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { exitCodes, startExitCode } from "./exit-codes.ts";
 import { waitForShutdownSignal } from "./shutdown-signal.ts";
@@ -24,7 +24,7 @@ import { notifyReady } from "./notify-ready.ts";
 import { ProbePort } from "./probe-port.ts";
 import { RunningSettings } from "./running-settings.ts";
 import { Server } from "./server.ts";
-import type { ReadyLine, ServerParts } from "./server.ts";
+import type { ReadyLine, ServerDependencies } from "./server.ts";
 import { redirectConsoleToLog, redirectWarningsToLog } from "./redirect-console.ts";
 import { formatLogForTerminal } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
@@ -42,7 +42,7 @@ export interface RunServerOptions {
   readonly read: () => SettingValues;
   /** Warnings to log once the logger is ready, for example about unused settings. */
   readonly warnings: readonly string[];
-  readonly parts: Omit<ServerParts, "log">;
+  readonly parts: Omit<ServerDependencies, "log">;
   /** Called after the ready line has been printed. */
   readonly onReady?: (line: ReadyLine, consoleUrl: string | undefined) => void;
 }
@@ -53,7 +53,7 @@ export interface RunServerOptions {
  */
 export async function runServer(options: RunServerOptions): Promise<number> {
   const { values, read, warnings, parts } = options;
-  const config = serverConfig(values);
+  const config = buildServerConfig(values);
   if (listenerNames.every((name) => config[name] === undefined)) {
     const text = "Every address is off: the server would be unreachable";
     return reportStartError(new CronosError("INVALID_ARGUMENT", text));
@@ -119,10 +119,10 @@ interface RunningServer {
 
 async function start(
   values: SettingValues,
-  parts: ServerParts & { readonly tls: Certificate | undefined; readonly probes: ProbePort },
+  parts: ServerDependencies & { readonly tls: Certificate | undefined; readonly probes: ProbePort },
   onReady: (line: ReadyLine) => void,
 ): Promise<RunningServer> {
-  const config = serverConfig(values);
+  const config = buildServerConfig(values);
   const { cluster, isDetached, processes, dataDir } = config;
   if (isDetached) {
     const { detachFromCluster: detach } = await import("./detach.ts");
@@ -135,7 +135,7 @@ async function start(
     const { Supervisor } = await import("./processes/supervisor.ts");
     await parts.probes.release();
     const own = { ...parts, values: settingsAfterDetach(values), certificate: parts.tls };
-    const supervisor = new Supervisor(serverConfig(own.values), own);
+    const supervisor = new Supervisor(buildServerConfig(own.values), own);
     onReady(await supervisor.start());
     return supervisor;
   }
@@ -150,7 +150,7 @@ async function start(
 }
 
 function announceReady(log: Logger, values: SettingValues, line: ReadyLine): void {
-  const config = serverConfig(values);
+  const config = buildServerConfig(values);
   const { dataDir } = config;
   const address = consoleAddress(config, line.http);
   if (address !== undefined) log.info({}, `The console is at ${address}`);

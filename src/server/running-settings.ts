@@ -12,11 +12,11 @@ import { settingDeclarations, settingNames } from "./config/declaration.ts";
 import type { SettingName, SettingValues } from "./config/declaration.ts";
 import type { Setting } from "./config/setting.ts";
 import { readSettings } from "./config/read-settings.ts";
-import { serverConfig } from "./config/server-config.ts";
+import { buildServerConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { settingText, redactedSettingText } from "./config/setting-text.ts";
 
-export interface RunningSettingsParts {
+export interface RunningSettingsDependencies {
   /** Reads all sources again. Throws INVALID_ARGUMENT. */
   read(): SettingValues;
   /** Switches to these TLS files, or throws and keeps the old files. */
@@ -33,17 +33,17 @@ export interface RunningSettingsParts {
 const tlsNames: readonly SettingName[] = ["tls-cert", "tls-key", "tls-ca"];
 
 export class RunningSettings {
-  readonly #parts: RunningSettingsParts;
+  readonly #parts: RunningSettingsDependencies;
   readonly #defaults = readSettings({ flags: {}, environment: {} }).values;
   readonly #listeners = new Set<(config: ServerConfig) => void>();
   #values: SettingValues;
   #config: ServerConfig;
 
   /** Throws INVALID_ARGUMENT for conflicting settings. */
-  constructor(values: SettingValues, parts: RunningSettingsParts) {
+  constructor(values: SettingValues, parts: RunningSettingsDependencies) {
     this.#parts = parts;
     this.#values = values;
-    this.#config = serverConfig(values);
+    this.#config = buildServerConfig(values);
   }
 
   get config(): ServerConfig {
@@ -92,11 +92,11 @@ export class RunningSettings {
     try {
       const wanted = this.#parts.read();
       // Reject settings that would fail the next start now, while an operator is watching.
-      serverConfig(wanted);
+      buildServerConfig(wanted);
       const left = differing(this.#values, wanted).filter((name) => !this.#mayChange(name, wanted));
       const kept = Object.fromEntries(left.map((name) => [name, this.#values[name]]));
       const values = Object.freeze({ ...wanted, ...kept });
-      const config = serverConfig(values);
+      const config = buildServerConfig(values);
       const directory = config.backups?.directory;
       const isMoved = directory !== undefined && directory !== this.#config.backups?.directory;
       if (isMoved) checkBackupDirectory(directory);

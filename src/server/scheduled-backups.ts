@@ -15,7 +15,7 @@ import { saveBackup } from "../engine/backup/save-backup.ts";
 import { explainDirectoryErrors } from "../engine/common/data-directory.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
-import { backupFiles, backupName } from "./backup-names.ts";
+import { parseBackupFileNames, backupName } from "./backup-names.ts";
 import type { BackupFile } from "./backup-names.ts";
 
 export interface BackupSchedule {
@@ -25,7 +25,7 @@ export interface BackupSchedule {
   readonly keep: number;
 }
 
-export interface ScheduledBackupParts {
+export interface ScheduledBackupDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: {
@@ -62,13 +62,13 @@ const ID_WAIT_MS = 1000;
 
 export class ScheduledBackups {
   #schedule: BackupSchedule;
-  readonly #parts: ScheduledBackupParts;
+  readonly #parts: ScheduledBackupDependencies;
   #counts: BackupStatistics = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(schedule: BackupSchedule, parts: ScheduledBackupParts) {
+  constructor(schedule: BackupSchedule, parts: ScheduledBackupDependencies) {
     this.#schedule = schedule;
     this.#parts = parts;
   }
@@ -191,7 +191,7 @@ export class ScheduledBackups {
     const { directory } = this.#schedule;
     const { disk } = this.#parts;
     await explainDirectoryErrors(directory, disk.makeDirectory(directory));
-    return backupFiles(await disk.list(directory));
+    return parseBackupFileNames(await disk.list(directory));
   }
 
   async #remove(files: readonly BackupFile[], text: string): Promise<void> {

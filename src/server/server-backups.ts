@@ -11,10 +11,10 @@ import { ScheduledBackups } from "./scheduled-backups.ts";
 import type {
   BackupStatistics,
   BackupSchedule,
-  ScheduledBackupParts,
+  ScheduledBackupDependencies,
 } from "./scheduled-backups.ts";
 
-type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
+type Dependencies = Pick<ScheduledBackupDependencies, "clock" | "log">;
 type Node = Promise<
   Pick<RunningClusterNode, "holdLog" | "holdLogOf"> & {
     /**
@@ -23,11 +23,11 @@ type Node = Promise<
     countShards(): Promise<number>;
   }
 >;
-type Database = Pick<ScheduledBackupParts, "databaseId" | "readAllRows">;
+type Database = Pick<ScheduledBackupDependencies, "databaseId" | "readAllRows">;
 
 export class ServerBackups {
   readonly #dataDir: string;
-  readonly #parts: Omit<ScheduledBackupParts, "create" | keyof Database>;
+  readonly #parts: Omit<ScheduledBackupDependencies, "create" | keyof Database>;
   readonly #node: Node | undefined;
   #schedule: BackupSchedule | undefined;
   #scheduled: ScheduledBackups | undefined;
@@ -35,7 +35,7 @@ export class ServerBackups {
   #isStopped = false;
 
   /** `node` is given only if the server is part of a cluster. */
-  constructor(dataDir: string, { clock, log }: Parts, node?: Node) {
+  constructor(dataDir: string, { clock, log }: Dependencies, node?: Node) {
     this.#dataDir = dataDir;
     this.#parts = { disk: new RealDisk(), clock, log };
     this.#node = node;

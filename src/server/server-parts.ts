@@ -5,9 +5,9 @@ import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listenerStarters } from "./listeners.ts";
 import { sendPoints } from "./send-points.ts";
-import type { ServerParts } from "./server.ts";
+import type { ServerDependencies } from "./server.ts";
 
-export function serverParts(): Omit<ServerParts, "log"> {
+export function createServerDependencies(): Omit<ServerDependencies, "log"> {
   return {
     clock: new RealClock(),
     listeners: listenerStarters,

@@ -10,7 +10,10 @@ import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import type { BackupStatistics } from "./scheduled-backups.ts";
 
-export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "logSync" | "settings"> {
+export interface ServerStatusInputs extends Pick<
+  ServerStatus,
+  "eventLoopDelay" | "logSync" | "settings"
+> {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly backups: BackupStatistics;
@@ -26,7 +29,7 @@ interface StatusOfListener {
   connections?(): number;
 }
 
-export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
+export async function buildServerStatus(parts: ServerStatusInputs): Promise<ServerStatus> {
   const { config, clock, eventLoopDelay, logSync, settings, damagedReads } = parts;
   const { lastSuccess, failure } = parts.backups;
   const listeners = [...parts.listeners];

@@ -13,11 +13,11 @@ import type { Session } from "../engine/sessions/session.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
-import { serverConfig } from "./config/server-config.ts";
+import { buildServerConfig } from "./config/server-config.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { listenerStarters } from "./listeners.ts";
 import { Server } from "./server.ts";
-import type { Listener, ServerEngine, ServerParts } from "./server.ts";
+import type { Listener, ServerEngine, ServerDependencies } from "./server.ts";
 
 const { shard } = await openTestShard();
 
@@ -87,15 +87,15 @@ class FakeEngine implements ServerEngine {
 function config(flags: Record<string, string>): ServerConfig {
   const names = ["grpc-addr", "http-addr", "resp-addr", "admin-addr"];
   const off = Object.fromEntries(names.map((name) => [name, "off"]));
-  return serverConfig(readSettings({ flags: { ...off, ...flags }, environment: {} }).values);
+  return buildServerConfig(readSettings({ flags: { ...off, ...flags }, environment: {} }).values);
 }
 
-function fixture(changes: Partial<ServerParts> = {}) {
+function fixture(changes: Partial<ServerDependencies> = {}) {
   const done: string[] = [];
   const engine = new FakeEngine(done);
   const logged: string[] = [];
   const log = (_details: object, text: string) => void logged.push(text);
-  const parts: ServerParts = {
+  const parts: ServerDependencies = {
     clock: new RealClock(),
     log: { info: log, warn: log, error: log },
     listeners: listenerStarters,

@@ -25,11 +25,11 @@ import type { QueryService } from "../engine/series/statements/query-service.ts"
 import type { SeriesWriteService } from "../engine/series/results/write-service.ts";
 import type { EngineSettings } from "../engine/common/settings.ts";
 import type { Clock } from "../ports/clock.ts";
-import { Clients } from "../protocols/clients.ts";
+import { ClientRegistry } from "../protocols/clients.ts";
 import type { ServerControl } from "../protocols/http/server-control.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
 import type { RelayLink } from "../protocols/mongo/relay-link.ts";
-import type { OpenPort } from "../protocols/open-port.ts";
+import type { PortOpener } from "../protocols/open-port.ts";
 import type { ListenerTls } from "../protocols/tls-port.ts";
 import { formatListenAddress, listenerNames } from "./config/listen-address.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
@@ -44,7 +44,7 @@ import type { PasswordProtection } from "./protection.ts";
 import { reportRefusedLogins } from "./refused-logins.ts";
 import type { RunningSettings } from "./running-settings.ts";
 import { ServerBackups } from "./server-backups.ts";
-import { serverStatus } from "./server-status.ts";
+import { buildServerStatus } from "./server-status.ts";
 import type { MonitorService } from "../engine/monitor/monitors.ts";
 import type { Webhooks } from "../engine/webhooks/webhooks.ts";
 import { createWebhookSender } from "./post-webhooks.ts";
@@ -113,12 +113,12 @@ export interface ListenContext {
   readonly clock: Clock;
   readonly log: ServerLog;
   /** The client registry that all listeners share. */
-  readonly clients: Clients;
+  readonly clients: ClientRegistry;
   readonly requests: RequestTracker;
   /** The TLS settings. If omitted, TLS is disabled. */
   readonly tls?: ListenerTls | undefined;
   /** Opens the listener's port. If omitted, the listener binds the port itself. */
-  readonly openPort?: OpenPort | undefined;
+  readonly openPort?: PortOpener | undefined;
   /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
   /** Returns the state of the cluster. It is set only on a cluster node. */
@@ -132,7 +132,7 @@ export interface ListenContext {
   readonly oldReads?: RespStaleReads | undefined;
   readonly relayLink?: RelayLink | undefined;
   readonly shards?: ShardControl | undefined;
-  readonly others?: JoinedShards["others"] | undefined;
+  readonly others?: MultiShardServices["others"] | undefined;
   readonly backup: ServerBackups["create"];
   notReady(): string | undefined;
 }
@@ -149,7 +149,7 @@ export interface EngineReporters {
 }
 
 /** The dependencies of a Server. */
-export interface ServerParts {
+export interface ServerDependencies {
   readonly clock: Clock;
   readonly log: ServerLog;
   readonly listeners: Readonly<Record<ListenerName, StartListener>>;
@@ -168,10 +168,10 @@ export interface ServerParts {
   /** The cluster node that this Server serves until its next role change (see node-ports.ts). */
   readonly node?: ClusterNodeServices | undefined;
   /** Connects the database, as the meta shard, to the other shards before the listeners start. */
-  readonly join?: ((context: ListenContext) => Promise<JoinedShards>) | undefined;
+  readonly join?: ((context: ListenContext) => Promise<MultiShardServices>) | undefined;
 }
 
-export interface JoinedShards {
+export interface MultiShardServices {
   readonly routing: RespRouting;
   readonly oldReads?: RespStaleReads | undefined;
   readonly relayLink: RelayLink;
@@ -180,7 +180,7 @@ export interface JoinedShards {
    * Returns the function that opens a port that all processes share, or undefined for any other
    * port.
    */
-  sharedPort(name: ListenerName): OpenPort | undefined;
+  sharedPort(name: ListenerName): PortOpener | undefined;
   /** Collects the request metrics of the other processes, and returns their connection counts. */
   others(): Promise<readonly Readonly<Record<string, number>>[]>;
   notReady(): string | undefined;
@@ -199,7 +199,7 @@ export interface ClusterNodeServices {
   readonly isRoleChange?: boolean;
   /** Returns the reason if this follower could not take over as the leader. */
   notReady?(): string | undefined;
-  openPort(name: ListenerName): OpenPort | undefined;
+  openPort(name: ListenerName): PortOpener | undefined;
   /** Returns the route to a port of the leader. It is set only on a follower. */
   leader?(name: ListenerName): LeaderRoute;
   /** Returns the service for stale reads on a follower with several shards. */
@@ -228,7 +228,7 @@ interface OpenedParts {
 }
 
 export class Server {
-  readonly #parts: ServerParts;
+  readonly #parts: ServerDependencies;
   readonly #engine: ServerEngine;
   readonly #metrics: ServerMetrics;
   readonly #listeners = new Map<ListenerName, Listener>();
@@ -239,10 +239,10 @@ export class Server {
   readonly #delay: EventLoopDelay;
   readonly #logSyncs: RecentDurations;
   #config: ServerConfig;
-  #shards: JoinedShards | undefined;
+  #shards: MultiShardServices | undefined;
   #ignoreReloads: (() => void) | undefined;
 
-  private constructor(config: ServerConfig, parts: ServerParts, opened: OpenedParts) {
+  private constructor(config: ServerConfig, parts: ServerDependencies, opened: OpenedParts) {
     this.#config = config;
     this.#parts = parts;
     this.#engine = opened.engine;
@@ -256,7 +256,7 @@ export class Server {
   }
 
   /** Opens the database and all enabled listeners. Rejects with a CronosError. */
-  static async start(given: ServerConfig, parts: ServerParts): Promise<Server> {
+  static async start(given: ServerConfig, parts: ServerDependencies): Promise<Server> {
     const metrics = new ServerMetrics({ observesProcess: parts.isEmbedded !== true });
     const warn = (message: string): void => parts.log.warn({}, message);
     // Hold back startup messages, so that a failed start prints only its error.
@@ -328,7 +328,7 @@ export class Server {
       metrics: this.#metrics,
       clock,
       log,
-      clients: new Clients(clock, this.#engine.users, this.#engine.limits),
+      clients: new ClientRegistry(clock, this.#engine.users, this.#engine.limits),
       requests: new RequestTracker(clock),
       tls,
       backup: this.#backups.create,
@@ -407,7 +407,7 @@ export class Server {
         const backups = this.#backups.counts;
         const damagedReads = this.#metrics.countOf("damagedReads");
         const statistics = { logSync, backups, damagedReads, others };
-        return serverStatus({ ...state, ...statistics, config, clock, listeners });
+        return buildServerStatus({ ...state, ...statistics, config, clock, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readSettings } from "./config/read-settings.ts";
-import { serverConfig } from "./config/server-config.ts";
+import { buildServerConfig } from "./config/server-config.ts";
 import { settingText } from "./config/setting-text.ts";
 import { consoleAddress, webSettings } from "./web-settings.ts";
 
 const valuesOf = (flags: Record<string, string>) => readSettings({ flags, environment: {} }).values;
-const configOf = (flags: Record<string, string>) => serverConfig(valuesOf(flags));
+const configOf = (flags: Record<string, string>) => buildServerConfig(valuesOf(flags));
 
 test("a public server accepts any host name, unless --http-hosts is set", () => {
   const open = { "http-addr": "10.0.0.7:80", insecure: "true" };

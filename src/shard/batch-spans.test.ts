@@ -4,7 +4,7 @@ import { hrTimeToMilliseconds as ms } from "@opentelemetry/core";
 import { spanErrorType, RecordedSpans } from "../../test/support/recorded-spans.ts";
 import { bytes, openTestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
-import { recordingSpan } from "../ports/tracing.ts";
+import { activeRecordingSpan } from "../ports/tracing.ts";
 import { APPEND_SPANS_MAX } from "./batch-spans.ts";
 import type { Shard } from "./shard.ts";
 
@@ -62,7 +62,7 @@ test("work that follows a commit is not traced as part of the request that wrote
   await spans.around("a", () =>
     shard.execute((tx) => {
       tx.put("k", bytes("v"));
-      tx.onDurable(() => seen.push(recordingSpan()));
+      tx.onDurable(() => seen.push(activeRecordingSpan()));
     }),
   );
   await write(shard);

@@ -8,7 +8,7 @@
  *   log sync                              ├─ write and fsync ─┤
  */
 import { contextWithParent } from "../ports/trace-context.ts";
-import { endSpan, spanTime, startSpan } from "../ports/tracing.ts";
+import { endSpan, spanTimestampNow, startSpan } from "../ports/tracing.ts";
 
 /**
  * The maximum number of append spans under one parent span. A streaming request may write for days.
@@ -34,12 +34,12 @@ export class BatchTraceSpans {
     const shown = appendsShown.get(span) ?? 0;
     if (shown >= APPEND_SPANS_MAX || this.#waiting.has(span)) return;
     appendsShown.set(span, shown + 1);
-    this.#waiting.set(span, spanTime());
+    this.#waiting.set(span, spanTimestampNow());
   }
 
   /** Records that a sync which covers the record has just finished. */
   synced(durationMs: number): void {
-    const end = spanTime();
+    const end = spanTimestampNow();
     this.#sync ??= { start: end - durationMs, end };
   }
 
@@ -48,7 +48,7 @@ export class BatchTraceSpans {
    */
   end(attributes: Readonly<Record<string, number | undefined>>, errorType?: string): void {
     const sync = this.#sync;
-    const now = spanTime();
+    const now = spanTimestampNow();
     for (const [waiting, startTime] of this.#waiting) {
       const append = startSpan("log append", { startTime, attributes }, childContextOf(waiting));
       if (sync !== undefined) {

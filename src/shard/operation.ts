@@ -11,7 +11,7 @@ import { CronosError, isCronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import { mutationOverheadMax } from "../log/mutation-arena.ts";
-import type { ArenaMark, MutationArena } from "../log/mutation-arena.ts";
+import type { ArenaSavepoint, MutationArena } from "../log/mutation-arena.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import { freesSpace } from "./frees-space.ts";
@@ -28,7 +28,7 @@ export class Operation implements Transaction {
   readonly #bytesMax: number;
   readonly #stamp: () => Uint8Array;
   #arena: MutationArena | undefined;
-  #mark: ArenaMark | undefined;
+  #mark: ArenaSavepoint | undefined;
   #startBytes = 0;
   #now = 0 as ShardTimeMs;
   #applied: (() => void)[] | undefined;
@@ -100,7 +100,7 @@ export class Operation implements Transaction {
 
   /** Discards the operation's writes and runs its onUndone hooks. */
   undo(): void {
-    this.#running().rewind(this.#mark as ArenaMark);
+    this.#running().rewind(this.#mark as ArenaSavepoint);
     this.#overlay.clear();
     this.#arena = undefined;
     this.#failure = undefined;
@@ -114,7 +114,7 @@ export class Operation implements Transaction {
   savepoint<T>(run: () => T): T {
     const arena = this.#running();
     const writes = this.#overlay.mark();
-    const mark = writes === 0 ? (this.#mark as ArenaMark) : arena.mark();
+    const mark = writes === 0 ? (this.#mark as ArenaSavepoint) : arena.mark();
     const applied = this.#applied?.length ?? 0;
     const durable = this.#durable?.length ?? 0;
     const undone = this.#undone?.length ?? 0;

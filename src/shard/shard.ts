@@ -20,7 +20,7 @@ import { shardTimeMs } from "../base/ids.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { LogRecord } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
-import { recordingSpan } from "../ports/tracing.ts";
+import { activeRecordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store } from "../store/store.ts";
 import type { WaitingTraceSpan } from "./batch-spans.ts";
@@ -250,7 +250,7 @@ export class Shard {
       this.#commits.open.addHooks(durable);
       this.#commits.wrote();
     }
-    this.traceWait(recordingSpan());
+    this.traceWait(activeRecordingSpan());
     for (const hook of applied) hook();
     if (!wrote) this.#whenTipDurable(durable);
     return result;

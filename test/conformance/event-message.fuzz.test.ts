@@ -5,10 +5,10 @@ import fc from "fast-check";
 import { EventList } from "../../src/models/events/messages/event-list.ts";
 import { FieldReader } from "../../src/models/events/messages/field-reader.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
-import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { rounds } from "../support/torture.ts";
 
-const codec = messageDefinition("Event");
+const codec = messageCodecByName("Event");
 const text = fc.string({ maxLength: 140, unit: "grapheme" });
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 const event = fc.record({

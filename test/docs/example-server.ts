@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { RunningSettings } from "../../src/server/running-settings.ts";
-import { serverParts } from "../../src/server/server-parts.ts";
+import { createServerDependencies } from "../../src/server/server-parts.ts";
 import { Server } from "../../src/server/server.ts";
 import type { RunnableBlock } from "./runnable-blocks.ts";
 
@@ -24,7 +24,7 @@ export function startExampleServer(folder: string, block: RunnableBlock): Promis
   const print = (details: object, text: string): void => console.error(text, details);
   const log = { info: () => {}, warn: print, error: print };
   const settings = new RunningSettings(read(), { read, log });
-  return Server.start(settings.config, { ...serverParts(), log, settings });
+  return Server.start(settings.config, { ...createServerDependencies(), log, settings });
 }
 
 /** Replaces the default ports in `code` with the server's actual ports. */

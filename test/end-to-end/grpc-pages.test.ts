@@ -5,7 +5,7 @@ import fc from "fast-check";
 import type { StoredEvent } from "../../src/engine/events/events-api.ts";
 import { eventResponseBytes } from "../../src/models/events/topics/page-size.ts";
 import { eventMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
-import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import type { GrpcCaller } from "../support/grpc-caller.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 
@@ -68,7 +68,7 @@ test("ListSchedules is paginated on request", async (t) => {
 });
 
 test("eventResponseBytes() never underestimates the size of an event in a response", () => {
-  const { serialize } = messageDefinition("ListPendingResponse");
+  const { serialize } = messageCodecByName("ListPendingResponse");
   const text = fc.string({ maxLength: 200 });
   const number = fc.nat({ max: 2 ** 48 - 1 });
   const event = fc.record({

@@ -1,6 +1,6 @@
 /** The data that requests work on. It is written and read through the library and RESP. */
 import { must } from "../../src/base/assert.ts";
-import { keySlot } from "../../src/base/crc16.ts";
+import { hashSlotOfKey } from "../../src/base/crc16.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
@@ -49,7 +49,7 @@ export const keys: Dataset = {
   layouts: undivided,
   async create(world, layout) {
     for (const [shard, tag] of layout === "one shard" ? [] : ["a", "b", "c"].entries()) {
-      const slot = keySlot(Buffer.from(tag));
+      const slot = hashSlotOfKey(Buffer.from(tag));
       await change(world, { kind: "move slots", slots: [slot, slot], shard });
     }
     const api = world.db.keys;

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
 import { LoopbackNetwork } from "../support/loopback-network.ts";
 import { until } from "../support/until.ts";
-import { RemoteAcks } from "../../src/client/remote-acks.ts";
+import { AckStream } from "../../src/client/remote-acks.ts";
 import { RemoteSubscription } from "../../src/client/remote-subscription.ts";
 import type { EventDelivery, SubscribeOptions } from "../../src/engine/events/events-api.ts";
 import { Worker } from "../../src/engine/events/worker.ts";
@@ -37,7 +37,7 @@ async function prefetching(t: TestContext) {
     };
     const options = { topic: "t", group: "g", concurrency };
     const { calls, end } = network.connect();
-    const parts = { calls, acks: new RemoteAcks(calls), clock: db.clock, warn: nothing };
+    const parts = { calls, acks: new AckStream(calls), clock: db.clock, warn: nothing };
     const subscribe = (asked: SubscribeOptions): RemoteSubscription => {
       return new RemoteSubscription(asked, { ...parts, handlers: concurrency, ended: nothing });
     };

@@ -7,7 +7,7 @@ import { after, before, test } from "node:test";
 import type { Operation } from "../../src/engine/operations/operation.ts";
 import { isWritingQuery } from "../../src/engine/operations/series-operations.ts";
 import { operationsByName } from "../../src/engine/operations/table.ts";
-import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
+import { encodeDataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 import { encodeObject } from "../support/documents-fixture.ts";
 import { createTestData } from "./contents.ts";
 import { documentOperations } from "./document-operations.ts";
@@ -73,7 +73,7 @@ function aggregations(...pipeline: readonly object[]): readonly ProtocolRequest[
       `GET /api/v1/buckets/{bucket}/aggregate?pipeline=${encodeURIComponent(command[2] ?? "")}`,
     ],
     grpc: [
-      ["DataService.AggregateDocuments", { arguments: values.map(encodeData) }],
+      ["DataService.AggregateDocuments", { arguments: values.map(encodeDataValue) }],
       transactRequest("bucket.aggregate", ...values),
     ],
     mongo: [{ aggregate: "{bucket}", pipeline, cursor: {} }],

@@ -1,5 +1,5 @@
 /** The permission table for documents. Key patterns also apply to bucket names. */
-import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
+import { encodeDataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 import { encodeObject } from "../support/documents-fixture.ts";
 import { transactRequest } from "./operation.ts";
 import type { DataArgument, PermissionRow } from "./operation.ts";
@@ -12,8 +12,8 @@ function call(
   return [`bucket.${name}`, "{bucket}", encodeObject(args)];
 }
 
-const named = { namespace: "{namespace}", arguments: [encodeData("{bucket}")] };
-const stream = { ...named, arguments: [...named.arguments, encodeData(encodeObject({}))] };
+const named = { namespace: "{namespace}", arguments: [encodeDataValue("{bucket}")] };
+const stream = { ...named, arguments: [...named.arguments, encodeDataValue(encodeObject({}))] };
 const update = { filter: {}, update: { $inc: { size: 1 } } };
 const replacement = { filter: {}, document: { size: 3 } };
 

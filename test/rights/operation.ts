@@ -6,7 +6,7 @@
  * (scopes.ts). {new} is an unused name, and {word=name} always stands for `name`.
  */
 import type { EventsService } from "../../src/engine/events/events-service.ts";
-import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
+import { encodeDataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 import type { RequirementName } from "./requirements.ts";
 
 export type EventsMember = keyof EventsService;
@@ -60,6 +60,6 @@ export function transactRequest(
   operation: string,
   ...values: readonly DataArgument[]
 ): readonly [string, object] {
-  const request = { operation, namespace: "{namespace}", arguments: values.map(encodeData) };
+  const request = { operation, namespace: "{namespace}", arguments: values.map(encodeDataValue) };
   return ["DataService.Transact", request];
 }

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { Server } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
+import { encodeDataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import type { AccessAttempt } from "./access-result.ts";
@@ -108,7 +108,11 @@ export class PermissionsServer {
         );
       case "operation of DataService": {
         const values = fillPlaceholdersDeep(request.values, names) as readonly DataValue[];
-        const message = { operation: request.name, namespace, arguments: values.map(encodeData) };
+        const message = {
+          operation: request.name,
+          namespace,
+          arguments: values.map(encodeDataValue),
+        };
         return grpc("DataService.Call", message);
       }
       case "InfluxQL statement": {

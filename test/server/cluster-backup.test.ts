@@ -8,7 +8,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { must } from "../../src/base/assert.ts";
 import { backupToFile } from "../../src/cli/backup/make-backup.ts";
 import { verifyBackupFiles, restoreBackupFiles } from "../../src/cli/backup/restore-file.ts";
-import { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
@@ -28,8 +28,8 @@ const WRITE_PAUSE_MS = 10;
 const points = 5_000;
 const value = "v".repeat(2_000);
 
-function linkTo(node: NodeProcess): Promise<RespLink> {
-  return RespLink.open({ host: "127.0.0.1", port: node.ports.resp });
+function linkTo(node: NodeProcess): Promise<PipelinedRespClient> {
+  return PipelinedRespClient.open({ host: "127.0.0.1", port: node.ports.resp });
 }
 
 async function query(node: NodeProcess, q: string): Promise<string> {
@@ -38,7 +38,7 @@ async function query(node: NodeProcess, q: string): Promise<string> {
 }
 
 /** Increments a counter and writes a key for each value, until it is stopped. */
-function keepWriting(link: RespLink) {
+function keepWriting(link: PipelinedRespClient) {
   const writer = { count: 0, isStopped: false };
   const done = (async () => {
     while (!writer.isStopped) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { readShards } from "../../src/cli/cluster/remote-shards.ts";
+import { fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
 import { connect } from "../../src/client/connect.ts";
 import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
@@ -21,7 +21,7 @@ test("calls bypass the node that connect() was given if it lacks their shard", a
   const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
   t.after(() => cluster.close());
   const holders = await until(async () => {
-    const status = await readShards(must(cluster.nodes[0]).url("")).catch(() => undefined);
+    const status = await fetchShardsStatus(must(cluster.nodes[0]).url("")).catch(() => undefined);
     const shard = status?.isMoving === false ? status.shards[1] : undefined;
     return shard?.isUp === true && shard.holders?.length === 2 && shard.holders;
   });

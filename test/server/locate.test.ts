@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../support/sharded-topics.ts";
-import { RemoteCalls } from "../../src/client/remote-calls.ts";
+import { RpcClient } from "../../src/client/remote-calls.ts";
 import { fieldOf } from "../../src/engine/operations/operation.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
-import { decodeData, encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
+import { decodeDataValue, encodeDataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 
 test("Locate returns the owners of the data that its user may access, unless limits are set", async (t) => {
@@ -15,11 +15,11 @@ test("Locate returns the owners of the data that its user may access, unless lim
   await world.divide("own-divided", [1, 2]);
   await world.done(world.all.connect(0).call("ACL SETUSER ann on nopass +@all %W~own*"));
   const listener = await listenGrpc({ engine, clock: new RealClock(), address: "127.0.0.1:0" });
-  const calls = RemoteCalls.to(listener.address, { username: "ann", password: "any" });
+  const calls = RpcClient.to(listener.address, { username: "ann", password: "any" });
   t.after(() => listener.close().finally(() => calls.close()));
   const locate = async (args: readonly DataValue[]): Promise<unknown> => {
-    const request = { arguments: args.map(encodeData) };
-    return decodeData(await calls.call("DataService", "Locate", request));
+    const request = { arguments: args.map(encodeDataValue) };
+    return decodeDataValue(await calls.call("DataService", "Locate", request));
   };
   const topics = ["own", "secret", "own-missing", "own-divided"].map((name) => ["topic", "", name]);
   const located = await locate([...topics, ["map", "", ""], ["bucket", "missing", "own"]]);

@@ -9,7 +9,7 @@ import type { BrokerReport } from "../../src/cluster/broker-report.ts";
 import { connectNode } from "../../src/cluster/connect-node.ts";
 import { clusterJoinOptions } from "../../src/server/cluster-join-options.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
-import { serverConfig } from "../../src/server/config/server-config.ts";
+import { buildServerConfig } from "../../src/server/config/server-config.ts";
 import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { natsVersion } from "../support/nats-cluster.ts";
@@ -25,7 +25,7 @@ async function store(given: Flags): Promise<BrokerReport> {
     "cluster-timeout": `${longTimeoutOptions.timeoutMs}ms`,
     ...given,
   };
-  const config = serverConfig(readSettings({ flags, environment: {} }).values);
+  const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
   const connection = await connectNode(clusterJoinOptions(config, must(config.cluster)));
   try {
     for (const stream of [connection.log, connection.leases]) {

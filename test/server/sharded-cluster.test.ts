@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { readCluster } from "../../src/cli/cluster/remote-cluster.ts";
+import { fetchClusterStatus } from "../../src/cli/cluster/remote-cluster.ts";
 import { failoverFlags, longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -62,7 +62,7 @@ test("shards are distributed over the nodes, handed over, and survive the loss o
   const first = named("n1");
   const { shards } = await waitForStableShards(first, 2);
   assert.notEqual(shards[0]?.leader, shards[1]?.leader);
-  const { brokers } = await readCluster(first.url(""));
+  const { brokers } = await fetchClusterStatus(first.url(""));
   const streams = ["0", "0-lease", "1", "1-lease"].map((name) => `cronosdb-log-${name} 3`);
   const copies = brokers.streams?.map(({ stream, replicas }) => `${stream} ${replicas?.length}`);
   assert.deepEqual(copies, streams);

@@ -8,7 +8,7 @@ import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { lacksRows } from "../../src/cluster/cluster-view.ts";
 import { moveLogToCluster } from "../../src/cluster/move-log.ts";
-import { beginLog } from "../../src/log/segments/begin-log.ts";
+import { createEmptyLogAfter } from "../../src/log/segments/begin-log.ts";
 import { openSegmentLog } from "../../src/log/segments/segment-log.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
@@ -111,7 +111,7 @@ export class BrokerLosses {
     const { time: clock, random, log, leases } = this.#world;
     const disk = new SimulatedDisk(random);
     const before = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
-    await beginLog(disk, { directory: "/records", before, random });
+    await createEmptyLogAfter(disk, { directory: "/records", before, random });
     const own = await openSegmentLog("/records", { disk, clock, random });
     const options = { clock, random, faults: healthyNetworkFaults };
     const streams = { stream: log.connect(options), leases: leases.connect(options) };

@@ -2,19 +2,19 @@
  * Simulates a minimal third-party gRPC consumer. It buffers all deliveries, handles a few at a
  * time, and acks or nacks each. A handler that exceeds the ack timeout is abandoned.
  */
-import { RemoteAcks } from "../../src/client/remote-acks.ts";
+import { AckStream } from "../../src/client/remote-acks.ts";
 import type { AckMessage } from "../../src/client/remote-acks.ts";
 import { decodeSingleDelivery } from "../../src/client/decode-delivery.ts";
 import type { SingleDelivery } from "../../src/client/decode-delivery.ts";
-import type { RemoteCalls } from "../../src/client/remote-calls.ts";
+import type { RpcClient } from "../../src/client/remote-calls.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
 import type { Clock } from "../../src/ports/clock.ts";
-import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 
 type Handler = (event: Pick<EventDelivery, "id" | "attempt" | "signal">) => Promise<void>;
 
 interface Options {
-  readonly calls: RemoteCalls;
+  readonly calls: RpcClient;
   readonly clock: Clock;
   readonly concurrency: number;
   /** The buffer size to request, or 0 to leave it unspecified. */
@@ -28,8 +28,8 @@ const RECONNECT_MS = 300;
 export class ThirdPartyConsumer {
   readonly #options: Options;
   readonly #handler: Handler;
-  readonly #acks: RemoteAcks;
-  #stream: ReturnType<RemoteCalls["stream"]> | undefined;
+  readonly #acks: AckStream;
+  #stream: ReturnType<RpcClient["stream"]> | undefined;
   readonly #waiting: SingleDelivery[] = [];
   #running = 0;
   #isClosing = false;
@@ -38,7 +38,7 @@ export class ThirdPartyConsumer {
   constructor(options: Options, handler: Handler) {
     this.#options = options;
     this.#handler = handler;
-    this.#acks = new RemoteAcks(options.calls);
+    this.#acks = new AckStream(options.calls);
     this.#connect();
   }
 
@@ -73,7 +73,7 @@ export class ThirdPartyConsumer {
       max_buffer_size: credits,
       max_batch_size: 1,
     };
-    stream.write(messageDefinition("SubscribeRequest").serialize(request));
+    stream.write(messageCodecByName("SubscribeRequest").serialize(request));
   }
 
   #work(): void {

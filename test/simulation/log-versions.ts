@@ -7,7 +7,7 @@
  */
 import { crc32 } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
-import { fenceSpan } from "../../src/log/jetstream/fence.ts";
+import { SEQUENCES_PER_FENCE } from "../../src/log/jetstream/fence.ts";
 import { isFence } from "../../src/log/jetstream/message.ts";
 import type { StreamMessage } from "../../src/log/jetstream/shard-stream.ts";
 import { decodeMutations } from "../../src/log/mutation-codec.ts";
@@ -68,7 +68,7 @@ export class LogVersions {
   /** Records a message. It must be called for every message that the stream stores. */
   add(message: StreamMessage): void {
     let { fence } = must(this.#stored.at(-1));
-    const isVoid = fence > 0 && message.sequence < fence + fenceSpan;
+    const isVoid = fence > 0 && message.sequence < fence + SEQUENCES_PER_FENCE;
     if (!isVoid && isFence(message)) fence = message.sequence;
     else if (!isVoid) this.#addRecord(message, fence);
     this.#stored.push({ fence, head: this.head });

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { keySlot } from "../../src/base/crc16.ts";
+import { hashSlotOfKey } from "../../src/base/crc16.ts";
 import {
   commitDecisionPrefix,
   preparedTransactionPrefix,
@@ -43,7 +43,7 @@ async function checkShards(all: SimulatedShards): Promise<void> {
     const keys = (await all.until(all.connect(shard, "own").call("KEYS *"))) as string[];
     assert.equal(keys.length, all.keyCounts()[shard]);
     assert.deepEqual(
-      keys.filter((key) => map.ownerOf(keySlot(Buffer.from(key))) !== shard),
+      keys.filter((key) => map.ownerOf(hashSlotOfKey(Buffer.from(key))) !== shard),
       [],
     );
   }

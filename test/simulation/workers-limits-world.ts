@@ -3,7 +3,7 @@
  * that the limits allow it to run and that its job has not been acknowledged.
  */
 import assert from "node:assert/strict";
-import { RemoteAcks } from "../../src/client/remote-acks.ts";
+import { AckStream } from "../../src/client/remote-acks.ts";
 import { RemoteSubscription } from "../../src/client/remote-subscription.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EventDelivery, SubscribeOptions } from "../../src/engine/events/events-api.ts";
@@ -137,7 +137,7 @@ export class LimitsWorld {
     const own = { name: `w${this.#names++}`, clock, isGone: false, isClosing: false };
     const process = { ...own, cut, end, close: () => worker.close() };
     const handler = (event: EventDelivery): Promise<void> => this.#handle(process, event);
-    const parts = { calls, acks: new RemoteAcks(calls), clock, warn: nothing, ended: nothing };
+    const parts = { calls, acks: new AckStream(calls), clock, warn: nothing, ended: nothing };
     const subscribe = (asked: SubscribeOptions): RemoteSubscription => {
       return new RemoteSubscription(asked, { ...parts, handlers: options.concurrency });
     };

@@ -5,7 +5,7 @@
  * Each event has a kind that determines what its handlers do, and a history of its handler runs.
  */
 import assert from "node:assert/strict";
-import { RemoteAcks } from "../../src/client/remote-acks.ts";
+import { AckStream } from "../../src/client/remote-acks.ts";
 import { RemoteSubscription } from "../../src/client/remote-subscription.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type {
@@ -228,7 +228,7 @@ export class WorkersWorld {
   #remote(name: string, concurrency: number): Consumer {
     const clock = new SimulatedClock(this.now);
     const { calls, cut, end } = this.#network.connect();
-    const acks = new RemoteAcks(calls);
+    const acks = new AckStream(calls);
     const nothing = (): void => {};
     const subscribe = (options: SubscribeOptions): RemoteSubscription => {
       const parts = { calls, acks, clock, handlers: concurrency, ended: nothing, warn: nothing };

@@ -1,7 +1,7 @@
 /** Registers an idle stub connection in a server's list of clients. */
-import type { Client, Clients } from "../../src/protocols/clients.ts";
+import type { Client, ClientRegistry } from "../../src/protocols/clients.ts";
 
-export function fakeClient(clients: Clients, changes: Partial<Client>): Client {
+export function fakeClient(clients: ClientRegistry, changes: Partial<Client>): Client {
   const client: Client = {
     id: clients.nextId(),
     protocol: "http",

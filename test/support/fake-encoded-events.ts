@@ -13,7 +13,7 @@ import type {
 } from "../../src/engine/events/events-api.ts";
 import { eventMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
 import type { EventMessage } from "../../src/protocols/grpc/messages/messages.ts";
-import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { FakeEvents } from "./fake-events.ts";
 
 export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
@@ -22,7 +22,7 @@ export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
 
   async publishEncoded(event: Uint8Array): Promise<PublishReceipt> {
     this.#fail();
-    const message = messageDefinition("Event").deserialize(Buffer.from(event)) as EventMessage;
+    const message = messageCodecByName("Event").deserialize(Buffer.from(event)) as EventMessage;
     if (message.message_id === "") {
       throw new CronosError("INVALID_ARGUMENT", "message_id is required");
     }
@@ -31,7 +31,7 @@ export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
 
   async publishBatchEncoded(batch: Uint8Array): Promise<BatchReceipt> {
     this.#fail();
-    const definition = messageDefinition("PublishBatchRequest");
+    const definition = messageCodecByName("PublishBatchRequest");
     const { events } = definition.deserialize(Buffer.from(batch)) as {
       readonly events: readonly EventMessage[];
     };
@@ -47,7 +47,7 @@ export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
   }
 
   async *replayEncoded(options: ReplayOptions): AsyncGenerator<EncodedEvent> {
-    const { serialize } = messageDefinition("Event");
+    const { serialize } = messageCodecByName("Event");
     for await (const event of this.replay(options)) {
       const { partition, offset, createdAt } = event;
       yield { bytes: serialize(eventMessage(event)), partition, offset, createdAt };
@@ -63,7 +63,7 @@ export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
 
 /** Builds a delivery of events with the given ids, at offsets 0, 1, 2 ... of partition 3. */
 export function fakeDelivery(deliveryId: string, ids: readonly string[]): EncodedDelivery {
-  const codec = messageDefinition("Event");
+  const codec = messageCodecByName("Event");
   const events = ids.map((id, offset) => ({
     bytes: codec.serialize({ message_id: id, topic: "t", payload: Buffer.from(id) }),
     partition: 3,

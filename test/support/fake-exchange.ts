@@ -1,8 +1,8 @@
-/** A client-side Exchange on top of fake gRPC calls, for which the test plays the server. */
+/** A client-side ClientExchange on top of fake gRPC calls, for which the test plays the server. */
 import { Metadata } from "@grpc/grpc-js";
 import { must } from "../../src/base/assert.ts";
 import type { ChannelCall, CallListener } from "../../src/client/enveloped-call.ts";
-import { Exchange } from "../../src/client/exchange.ts";
+import { ClientExchange } from "../../src/client/exchange.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { encodeEnvelopes } from "../../src/protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../../src/protocols/grpc/envelopes/envelope.ts";
@@ -26,7 +26,12 @@ export function fakeExchange() {
     };
     return call as ChannelCall;
   };
-  const exchange = new Exchange({ clock, plainCall, onUnsupported: () => {}, onEnded: () => {} });
+  const exchange = new ClientExchange({
+    clock,
+    plainCall,
+    onUnsupported: () => {},
+    onEnded: () => {},
+  });
   const outer = must(plain[0]?.listener);
   /** Starts a call. The messages and the status that it receives are collected in `heard`. */
   const begin = (path: string) => {

@@ -10,7 +10,7 @@ import { standaloneClusterView } from "../../src/protocols/http/route.ts";
 import type { RelayedConnection } from "../../src/protocols/open-port.ts";
 import { openPort } from "../../src/protocols/open-port.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
-import { serverConfig } from "../../src/server/config/server-config.ts";
+import { buildServerConfig } from "../../src/server/config/server-config.ts";
 import { listenerStarters } from "../../src/server/listeners.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
@@ -22,7 +22,7 @@ export async function startLeaderAndFollower(t: TestContext) {
   const log = (): void => {};
   const names = ["grpc-addr", "http-addr", "resp-addr"];
   const flags = Object.fromEntries(names.map((name) => [name, "127.0.0.1:0"]));
-  const config = serverConfig(readSettings({ flags, environment: {} }).values);
+  const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
   const { engine: led } = await memoryEngine(clock);
   const { engine: old } = await memoryEngine(clock);
   const parts = { clock, log: { info: log, warn: log, error: log }, listeners: listenerStarters };

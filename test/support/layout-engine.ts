@@ -6,7 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
-import { Clients } from "../../src/protocols/clients.ts";
+import { ClientRegistry } from "../../src/protocols/clients.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
 
@@ -18,7 +18,7 @@ export async function openEngineWithTestLayout(clock: Clock) {
   const all = [];
   for (let own = 0; own < LAYOUT_SHARDS; own++) {
     const { engine, log } = await memoryEngine(clock);
-    const clients = new Clients(clock, engine.users);
+    const clients = new ClientRegistry(clock, engine.users);
     const resp = { nodeName: "node-1", memoryBytes: () => 0, onFault, engine, clock, clients };
     const links = { own, network: network.host(), addressOf: String, onFault };
     all.push({ engine, log, ...(await serveShard(engine, { links, resp, address: undefined })) });

@@ -6,7 +6,7 @@ import type { LimitReport } from "../../src/engine/limits/limits.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenerNames } from "../../src/server/config/listen-address.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
-import { serverConfig } from "../../src/server/config/server-config.ts";
+import { buildServerConfig } from "../../src/server/config/server-config.ts";
 import { listenerStarters } from "../../src/server/listeners.ts";
 import { Server } from "../../src/server/server.ts";
 import { openLimitsTestEngine } from "./limited-engine.ts";
@@ -21,7 +21,7 @@ export interface HttpRequestOptions {
 export async function startLimitsTestServer(t: TestContext) {
   const { engine, time } = await openLimitsTestEngine();
   const flags = Object.fromEntries(listenerNames.map((name) => [`${name}-addr`, "127.0.0.1:0"]));
-  const config = serverConfig(readSettings({ flags, environment: {} }).values);
+  const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
   const faults: object[] = [];
   const log = { info: () => {}, warn: () => {}, error: (fault: object) => void faults.push(fault) };
   const parts = {

@@ -5,12 +5,12 @@
 import { EventEmitter } from "node:events";
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ClientDuplexStream, ServerDuplexStream } from "@grpc/grpc-js";
-import type { RemoteCalls } from "../../src/client/remote-calls.ts";
+import type { RpcClient } from "../../src/client/remote-calls.ts";
 import type { EncodedEventsApi } from "../../src/engine/events/encoded-events.ts";
 import { ackHandler } from "../../src/protocols/grpc/services/ack.ts";
 import { encodeDelivery } from "../../src/protocols/grpc/messages/encode-delivery.ts";
 import { LongLivedCalls } from "../../src/protocols/grpc/services/long-lived-calls.ts";
-import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { subscribeHandler } from "../../src/protocols/grpc/services/subscribe.ts";
 
 type Message = Parameters<typeof encodeDelivery>[0] | Buffer;
@@ -37,7 +37,7 @@ export class LoopbackNetwork {
    * Creates a client connection. `cut()` breaks it, and the next call reconnects. `end()` breaks it
    * permanently, as if the client had exited.
    */
-  connect(): { readonly calls: RemoteCalls; cut(): void; end(): void } {
+  connect(): { readonly calls: RpcClient; cut(): void; end(): void } {
     const own = new Set<Call>();
     let hasEnded = false;
     const stream = (_service: string, name: string): ClientDuplexStream<Buffer, Buffer> => {
@@ -56,7 +56,7 @@ export class LoopbackNetwork {
       hasEnded = true;
       cut();
     };
-    const calls = { stream, leave: () => {}, ownerOf: () => undefined } as unknown as RemoteCalls;
+    const calls = { stream, leave: () => {}, ownerOf: () => undefined } as unknown as RpcClient;
     return { calls, cut, end };
   }
 }
@@ -112,7 +112,7 @@ class Call {
   #toServer(message: Buffer): void {
     if (this.#isOver) return;
     const isRaw = this.#name === "Ack";
-    const request = isRaw ? message : messageDefinition("SubscribeRequest").deserialize(message);
+    const request = isRaw ? message : messageCodecByName("SubscribeRequest").deserialize(message);
     this.#serverEnd.emit("data", request);
   }
 

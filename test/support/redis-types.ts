@@ -1,13 +1,13 @@
 /** Writes keys of all six types, and reads them in a form that is equal on CronosDB and Redis. */
 import assert from "node:assert/strict";
 import { RespError } from "../../src/cli/reply-reader.ts";
-import type { RespCommand, RespLink } from "../../src/cli/transfer/resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
 
 const binary = Buffer.from([0, 255, 13, 10]);
 const keys = ["string", "hll", "hash", "list", "set", "integers", "zset", "stream", "empty"];
 
 /** Writes nine keys to the selected database. The large ones have about `size` elements. */
-export async function writeAllTypes(link: RespLink, size: number): Promise<void> {
+export async function writeAllTypes(link: PipelinedRespClient, size: number): Promise<void> {
   const numbers = Array.from({ length: size }, (_, at) => at + 1);
   const odd = ["", binary, "long".repeat(600)];
   const commands: RespCommand[] = [
@@ -36,7 +36,7 @@ export async function writeAllTypes(link: RespLink, size: number): Promise<void>
   );
 }
 
-export async function readAllTypes(link: RespLink): Promise<unknown> {
+export async function readAllTypes(link: PipelinedRespClient): Promise<unknown> {
   const list = async <T>(...command: RespCommand) => (await link.request(command)) as T[];
   const pending = await list<unknown[]>("XPENDING", "stream", "g", "-", "+", 1e6);
   return [

@@ -9,8 +9,8 @@ import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { NodeReplicas } from "../../src/sharding/copies/node-replicas.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
-import { Clients } from "../../src/protocols/clients.ts";
-import type { OpenPort } from "../../src/protocols/open-port.ts";
+import { ClientRegistry } from "../../src/protocols/clients.ts";
+import type { PortOpener } from "../../src/protocols/open-port.ts";
 import { commandTable as table } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import type { RespServerOptions } from "../../src/protocols/resp/resp-server.ts";
@@ -48,7 +48,7 @@ export class ReplicaNode {
         addressOf: String,
         onFault,
       });
-      const clients = new Clients(clock, engine.users);
+      const clients = new ClientRegistry(clock, engine.users);
       const about = { nodeName: "n", memoryBytes: () => 0, onFault };
       const resp = { ...about, engine, clock, table, clients };
       const oldReads = new RespReplicaReads(copies, resp, () => engine.refresh("keys"));
@@ -82,7 +82,7 @@ export class ReplicaNode {
   /** Connects a client to the process of a shard. `more` overrides options of the listener. */
   async connect(shard: number, more: Partial<RespServerOptions>): Promise<PipeClient> {
     const client = new PipeClient(1);
-    const openPort: OpenPort = async (address, acceptor) => {
+    const openPort: PortOpener = async (address, acceptor) => {
       acceptor.acceptRelayed(client.socket);
       return { ...address, close: async () => {} };
     };

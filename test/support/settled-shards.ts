@@ -1,6 +1,6 @@
 /** Helpers that wait for a real sharded cluster to reach a steady state. */
 import { isCronosError } from "../../src/base/errors.ts";
-import { readShards } from "../../src/cli/cluster/remote-shards.ts";
+import { fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
 import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { scenarioPause } from "./scenario-pause.ts";
@@ -18,7 +18,7 @@ export function waitForStableShards(
 ): Promise<ShardsStatus> {
   let last: unknown;
   const probe = async (): Promise<ShardsStatus | false> => {
-    const status = await readShards(node.url("")).catch((error: unknown) => {
+    const status = await fetchShardsStatus(node.url("")).catch((error: unknown) => {
       // The status is unavailable while the meta shard has no leader.
       if (!isCronosError(error, "UNAVAILABLE")) throw error;
       last = error.message;
@@ -39,7 +39,7 @@ export function waitForStableReplicas(nodes: readonly NodeProcess[]): Promise<Sh
   let last: ShardsStatus | undefined;
   const probe = async (): Promise<ShardsStatus | false> => {
     await scenarioPause(STATUS_PAUSE_MS);
-    last = await readShards(nodes[0]?.url("") ?? "").catch(() => undefined);
+    last = await fetchShardsStatus(nodes[0]?.url("") ?? "").catch(() => undefined);
     if (last === undefined || last.isMoving || last.shards.some(({ isUp }) => !isUp)) return false;
     const { shards, replicas } = last;
     const used = [...new Set(shards.flatMap(({ holders = [] }) => holders))].sort();

@@ -21,8 +21,8 @@ import { ShardControl } from "../../src/sharding/shard-control.ts";
 import type { RecordIdentity } from "../../src/log/jetstream/local-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
-import { Clients } from "../../src/protocols/clients.ts";
-import type { Acceptor, OpenPort } from "../../src/protocols/open-port.ts";
+import { ClientRegistry } from "../../src/protocols/clients.ts";
+import type { ConnectionAcceptor, PortOpener } from "../../src/protocols/open-port.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import { serveShard } from "../../src/server/processes/serve-shard.ts";
@@ -50,7 +50,7 @@ interface ShardParts {
 
 interface Serving {
   readonly engine: Engine;
-  readonly acceptor: Acceptor;
+  readonly acceptor: ConnectionAcceptor;
   readonly control: ShardControl | undefined;
 }
 
@@ -197,7 +197,13 @@ export class Replica {
     const process = must(this.process);
     const { limits, users } = engine;
     const about = { nodeName: this.name, memoryBytes: () => 1024, onFault };
-    const resp = { ...about, engine, clock, limits, clients: new Clients(clock, users, limits) };
+    const resp = {
+      ...about,
+      engine,
+      clock,
+      limits,
+      clients: new ClientRegistry(clock, users, limits),
+    };
     const links = { own: this.shard, ...process.linkParts, onFault };
     const served = await serveShard(engine, {
       links: { ...links, isNode: true },
@@ -211,7 +217,7 @@ export class Replica {
     const keeping = { shards, process, clock, replaceAfterMs: REPLACE_AFTER_MS, info: () => {} };
     const warn = (message: string): void => void this.#world.replicaWarnings.push(message);
     const replicas = leaders && new ReplicaReconciler({ ...keeping, leaders, warn });
-    const openPort: OpenPort = async (address, acceptor) => {
+    const openPort: PortOpener = async (address, acceptor) => {
       const control = leaders && new ShardControl({ shards, leaders, replicas });
       if (this.clock === clock) this.serving = { engine, acceptor, control };
       return { ...address, close: async () => void (this.serving = undefined) };

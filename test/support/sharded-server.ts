@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
 import { ServerProcess } from "./server-process.ts";
 import type { ProgramOptions } from "./server-process.ts";
 
@@ -11,7 +11,7 @@ export function shardedServers(t: TestContext, options: ProgramOptions = {}) {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-shards-"));
   const dataDir = join(folder, "data");
   const servers: ServerProcess[] = [];
-  const links: RespLink[] = [];
+  const links: PipelinedRespClient[] = [];
   t.after(async () => {
     for (const link of links) link.close();
     await Promise.all(servers.map((server) => server.stop("SIGKILL")));
@@ -27,7 +27,7 @@ export function shardedServers(t: TestContext, options: ProgramOptions = {}) {
     },
     /** Connects and returns a function that sends a command and returns its reply as text. */
     async connect(server: ServerProcess): Promise<(...words: string[]) => Promise<string>> {
-      const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
+      const link = await PipelinedRespClient.open({ host: "127.0.0.1", port: server.respPort });
       links.push(link);
       return async (...words) => {
         const reply = await link.request(words);

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { keySlot } from "../../src/base/crc16.ts";
+import { hashSlotOfKey } from "../../src/base/crc16.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
@@ -19,8 +19,8 @@ import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
 import type { SimulatedHost } from "../../src/ports/simulated-network.ts";
-import { Clients } from "../../src/protocols/clients.ts";
-import type { Acceptor, OpenPort } from "../../src/protocols/open-port.ts";
+import { ClientRegistry } from "../../src/protocols/clients.ts";
+import type { ConnectionAcceptor, PortOpener } from "../../src/protocols/open-port.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import { serveShard } from "../../src/server/processes/serve-shard.ts";
@@ -29,7 +29,7 @@ import { NodeClock } from "./node-clock.ts";
 import { PipeClient } from "./pipe-client.ts";
 import type { CrashKind } from "./simulated-node.ts";
 import type { Disk } from "../../src/ports/disk.ts";
-import type { Routing } from "../../src/protocols/resp/routing/routing.ts";
+import type { RespShardRouting } from "../../src/protocols/resp/routing/routing.ts";
 
 const SHARED_PORT = 5484;
 /** The simulated time after which until() reports a hang. */
@@ -58,11 +58,11 @@ export interface SimulatedShardStorage {
 export interface SimulatedShardProcess {
   readonly clock: NodeClock;
   readonly host: SimulatedHost;
-  readonly ports: Map<number, Acceptor>;
+  readonly ports: Map<number, ConnectionAcceptor>;
   readonly clients: PipeClient[];
   engine?: Engine;
   shards?: Shards;
-  routing?: Routing;
+  routing?: RespShardRouting;
   relayLink?: RelayLink;
 }
 
@@ -171,13 +171,19 @@ export class SimulatedShards {
     const onFault = (fault: unknown): void => {
       if (this.processes[own] === life) this.faults.push(fault);
     };
-    const openPort: OpenPort = async (address, acceptor) => {
+    const openPort: PortOpener = async (address, acceptor) => {
       life.ports.set(address.port, acceptor);
       return { ...address, close: async () => {} };
     };
     const { limits, users } = engine;
     const about = { nodeName: "node-1", memoryBytes: () => 1024, onFault, openPort };
-    const resp = { ...about, engine, clock, limits, clients: new Clients(clock, users, limits) };
+    const resp = {
+      ...about,
+      engine,
+      clock,
+      limits,
+      clients: new ClientRegistry(clock, users, limits),
+    };
     const links = { own, network: life.host, addressOf: String, onFault };
     const address = { host: "127.0.0.1", port: SHARED_PORT + 1 + own };
     limits.start();
@@ -227,7 +233,7 @@ export class SimulatedShards {
     const { map } = this.shards(0).routes;
     for (let number = 0, left = nth; ; number++) {
       const key = `${prefix}${number}`;
-      if (map.ownerOf(keySlot(Buffer.from(key))) === shard && left-- === 0) return key;
+      if (map.ownerOf(hashSlotOfKey(Buffer.from(key))) === shard && left-- === 0) return key;
     }
   }
 

@@ -3,7 +3,7 @@
  * The written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
-import type { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import type { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import { checkCollations, writeCollations } from "./collation-contents.ts";
 import type { Query } from "./collation-contents.ts";
@@ -72,7 +72,7 @@ export async function writeFormat2(db: CoreDatabase): Promise<void> {
 }
 
 /** Writes, over RESP, the data for which the typed client has no methods. */
-export async function writeCommands(link: RespLink): Promise<void> {
+export async function writeCommands(link: PipelinedRespClient): Promise<void> {
   const vector = '{"$vector": {"field": "e", "dimensions": 2, "distance": "cosine"}}';
   const notes = ['{"n": "sea", "e": [1, 0]}', '{"n": "sky", "e": [0, 1]}'];
   const commands = [

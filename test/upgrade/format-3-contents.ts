@@ -10,7 +10,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { MongoClient } from "mongodb";
 import type { Db } from "mongodb";
-import { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
 import type { Database } from "../../src/index.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { finishJobs, finishWorkflows, KEPT_MS, writeJobs } from "./format-3-jobs.ts";
@@ -59,7 +59,7 @@ async function withClients(
 ): Promise<void> {
   const db = await release.connect(String(server.ready.grpc));
   const mongo = await MongoClient.connect(`mongodb://${server.ready.mongo}/?directConnection=true`);
-  const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
+  const link = await PipelinedRespClient.open({ host: "127.0.0.1", port: server.respPort });
   try {
     await use({ db, shop: mongo.db("shop"), ask: (...words) => link.request(words).then(String) });
   } finally {

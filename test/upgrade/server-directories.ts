@@ -8,7 +8,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
 import type { connect } from "../../src/index.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { writeCommands, writeFormat2 } from "./format-2-contents.ts";
@@ -37,7 +37,7 @@ export async function writeServerDirectories(
     const path = join(parent, name);
     const server = await ServerProcess.start(path, flags, { program });
     try {
-      const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
+      const link = await PipelinedRespClient.open({ host: "127.0.0.1", port: server.respPort });
       await writeCommands(link);
       link.close();
       const db = await connect(String(server.ready.grpc));

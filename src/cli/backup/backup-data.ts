@@ -26,7 +26,7 @@ import { copyFile } from "./copy-file.ts";
 import { LiveLogCopier } from "./live-log-copier.ts";
 import type { RestoreDependencies } from "../../engine/backup/restore-backup.ts";
 
-export interface BackupParts extends RestoreDependencies {
+export interface BackupDependencies extends RestoreDependencies {
   readonly clock: Clock;
   /**
    * Copies the newest commit of the base tree. Resolves with the index of the last log record in
@@ -44,7 +44,7 @@ const MANIFESTS_MAX = 1000;
  */
 export async function backupDataDirectory(
   { dataDir, to }: { readonly dataDir: string; readonly to: string },
-  parts: BackupParts,
+  parts: BackupDependencies,
 ): Promise<number> {
   const { disk } = parts;
   const directory = await findLogDirectory(disk, dataDir);
@@ -76,7 +76,7 @@ interface CopyPaths {
 
 async function copyData(
   { dataDir, directory, to }: CopyPaths,
-  parts: BackupParts,
+  parts: BackupDependencies,
 ): Promise<number> {
   const { disk, clock } = parts;
   const log = new LiveLogCopier({ disk, clock, directory });
@@ -94,7 +94,7 @@ async function copyData(
 /** Copies the base tree and the run files. Returns the applied index of the copied tree. */
 async function copyStore(
   { dataDir, to }: Pick<CopyPaths, "dataDir" | "to">,
-  { disk, copyTree }: BackupParts,
+  { disk, copyTree }: BackupDependencies,
 ): Promise<number> {
   await disk.makeDirectory(`${to}/store/runs`);
   const applied = await copyTree(`${dataDir}/store`, `${to}/store`).catch((error: unknown) => {

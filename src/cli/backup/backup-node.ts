@@ -4,7 +4,7 @@
  */
 import { notStoppedError, readShutdownPosition } from "../../cluster/stopped-node.ts";
 import { unfinishedLogPath } from "../../engine/backup/unfinished-copy.ts";
-import { beginLog } from "../../log/segments/begin-log.ts";
+import { createEmptyLogAfter } from "../../log/segments/begin-log.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 
@@ -27,6 +27,6 @@ export async function backupNode(
   const { position } = stopped;
   if (applied !== position.index || before.position.index !== applied)
     throw notStoppedError(dataDir);
-  await beginLog(disk, { directory: unfinishedLogPath(to), before: position, random });
+  await createEmptyLogAfter(disk, { directory: unfinishedLogPath(to), before: position, random });
   return applied;
 }

@@ -10,12 +10,12 @@
  */
 
 /** How events are published. */
-export type BenchCall = "batch" | "single" | "stream";
+export type BenchPublishMode = "batch" | "single" | "stream";
 
 export interface BenchOptions {
   /** "host:port" of the server. */
   readonly address: string;
-  readonly call: BenchCall;
+  readonly call: BenchPublishMode;
   /** The number of closed-loop publishers, or of streams in a stream workload. */
   readonly publishers: number;
   /** The number of connections that the publishers share. Subscribers use separate connections. */
@@ -78,7 +78,7 @@ export const benchProfiles = {
 export type BenchProfile = keyof typeof benchProfiles;
 
 /** Returns the options of a workload with `overrides` applied. */
-export function benchOptions(
+export function resolveBenchOptions(
   profile: BenchProfile,
   overrides: Partial<BenchOptions> = {},
 ): BenchOptions {

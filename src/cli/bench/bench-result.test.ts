@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { benchOptions } from "./bench-options.ts";
+import { resolveBenchOptions } from "./bench-options.ts";
 import { formatProgress, formatResult, isCleanRun } from "./bench-result.ts";
 import type { BenchResult } from "./bench-result.ts";
 
 const percentiles = { p50: 1.234, p95: 12.34, p99: 123.4, max: 1234 };
 const clean: BenchResult = {
-  options: benchOptions("harness"),
+  options: resolveBenchOptions("harness"),
   published: {
     events: 1_234_567,
     calls: 12_346,

@@ -3,7 +3,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { RespError } from "../reply-reader.ts";
-import { RespLink } from "../transfer/resp-link.ts";
+import { PipelinedRespClient } from "../transfer/resp-link.ts";
 import type { RespCommand, RespEndpoint } from "../transfer/resp-link.ts";
 
 export interface BenchTiming {
@@ -22,14 +22,14 @@ export async function measureThroughput(
   timing: BenchTiming,
   loops: readonly LoopRequest[],
 ): Promise<number> {
-  await runLoops(timing.warmUpMs, loops);
+  await runRequestLoops(timing.warmUpMs, loops);
   const began = performance.now();
-  const done = await runLoops(timing.durationMs, loops);
+  const done = await runRequestLoops(timing.durationMs, loops);
   return (done * 1_000) / (performance.now() - began);
 }
 
 /** Repeats each loop for `ms`, at least once. Returns the total number of completed operations. */
-export async function runLoops(ms: number, loops: readonly LoopRequest[]): Promise<number> {
+export async function runRequestLoops(ms: number, loops: readonly LoopRequest[]): Promise<number> {
   let done = 0;
   const began = performance.now();
   const running = loops.map(async (loop) => {
@@ -46,7 +46,10 @@ export async function runLoops(ms: number, loops: readonly LoopRequest[]): Promi
  * Returns one loop per connection. An error reply aborts the measurement, because it would
  * otherwise count as a fast command.
  */
-export function commandLoops(links: readonly RespLink[], pipeline: PipelineFactory): LoopRequest[] {
+export function createCommandLoops(
+  links: readonly PipelinedRespClient[],
+  pipeline: PipelineFactory,
+): LoopRequest[] {
   return links.map((link) => async () => {
     const replies = await link.run(pipeline());
     const refused = replies.find((reply) => reply instanceof RespError);
@@ -58,11 +61,11 @@ export function commandLoops(links: readonly RespLink[], pipeline: PipelineFacto
 export async function withRespConnections<T>(
   place: RespEndpoint,
   count: number,
-  use: (links: readonly RespLink[]) => Promise<T>,
+  use: (links: readonly PipelinedRespClient[]) => Promise<T>,
 ): Promise<T> {
-  const links: RespLink[] = [];
+  const links: PipelinedRespClient[] = [];
   try {
-    while (links.length < count) links.push(await RespLink.open(place));
+    while (links.length < count) links.push(await PipelinedRespClient.open(place));
     return await use(links);
   } finally {
     for (const link of links) link.close();

@@ -15,7 +15,7 @@ import { withTemporaryServer } from "./temporary-server.ts";
 import type { BenchServerAddresses, TemporaryServerOptions } from "./temporary-server.ts";
 import { waitForStableShards } from "./shard-layout.ts";
 import { shardWorkloads } from "./shard-loads.ts";
-import { moveResultRows, moveUnderLoad } from "./shard-move.ts";
+import { formatMoveStatistics, measureShardMove } from "./shard-move.ts";
 import type { MoveStatistics } from "./shard-move.ts";
 
 /** The operations per second of each workload, for one number of processes. */
@@ -71,7 +71,7 @@ export async function compareShards(
   const forwarding = await ofPair("forwarding", (server) =>
     measureForwardingCost(server, comparison),
   );
-  const move = await ofPair("move", (server) => moveUnderLoad(server, comparison.movedBytes));
+  const move = await ofPair("move", (server) => measureShardMove(server, comparison.movedBytes));
   return { throughput, forwarding, move };
 }
 
@@ -86,7 +86,7 @@ export function formatShardComparison({
       formatCpuCost(cost),
     ];
   });
-  const ofPair = [...costs, ...(move === undefined ? [] : moveResultRows(move))];
+  const ofPair = [...costs, ...(move === undefined ? [] : formatMoveStatistics(move))];
   const tables = [throughputRows(throughput), [["TWO PROCESSES", ""], ...ofPair]];
   return tables.flatMap((rows) => (rows.length > 1 ? [formatTable(rows)] : [])).join("\n\n");
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeDelivery } from "../../protocols/grpc/messages/encode-delivery.ts";
-import { messageDefinition } from "../../protocols/grpc/messages/proto-file.ts";
+import { messageCodecByName } from "../../protocols/grpc/messages/proto-file.ts";
 import { readAckRequest } from "../../protocols/grpc/messages/read-request.ts";
 import { DeliveryReader } from "./delivery-reader.ts";
 
 function delivery(events: readonly object[]) {
-  const codec = messageDefinition("Event");
+  const codec = messageCodecByName("Event");
   return encodeDelivery({
     deliveryId: "delivery-1",
     attempt: 1,

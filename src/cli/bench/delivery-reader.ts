@@ -4,7 +4,7 @@
  * fields of an event, as written by event-frames.ts. All later fields are skipped.
  */
 import { ProtobufReader } from "../../base/protobuf.ts";
-import { eventIdLength, readDigits } from "./event-frames.ts";
+import { eventIdLength, readEventNumber } from "./event-frames.ts";
 import { frameGrpcMessage } from "./grpc-connection.ts";
 
 const eventTag = (1 << 3) | 2;
@@ -54,7 +54,7 @@ export class DeliveryReader {
     if (reader.tag() === idTag && reader.varint() === this.#idBytes) {
       const idAt = reader.at;
       const isOwn = message.compare(this.#run, 0, this.#run.length, idAt, idAt + this.#run.length);
-      if (isOwn === 0) number = readDigits(message, idAt + this.#run.length);
+      if (isOwn === 0) number = readEventNumber(message, idAt + this.#run.length);
       reader.at = idAt + this.#idBytes;
       if (reader.tag() === dueTag) due = reader.varint();
     }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventMessage } from "../../protocols/grpc/messages/messages.ts";
-import { messageDefinition } from "../../protocols/grpc/messages/proto-file.ts";
-import { EventFrames, eventIdLength, readDigits } from "./event-frames.ts";
+import { messageCodecByName } from "../../protocols/grpc/messages/proto-file.ts";
+import { PublishRequestTemplate, eventIdLength, readEventNumber } from "./event-frames.ts";
 
 const options = { run: "abc123", topic: "bench-abc123", payloadBytes: 256, count: 100 };
 
-test("EventFrames.fill makes a batch that protobuf reads", () => {
-  const frames = new EventFrames(options);
+test("PublishRequestTemplate.fill makes a batch that protobuf reads", () => {
+  const frames = new PublishRequestTemplate(options);
   for (const [first, dueAt] of [
     [0, 1_700_000_000_000],
     [9_999_999_900, 2_000_000_000_123],
@@ -15,7 +15,7 @@ test("EventFrames.fill makes a batch that protobuf reads", () => {
     assert.ok(first !== undefined && dueAt !== undefined);
     frames.fill(first, dueAt);
     assert.equal(frames.bytes.readUInt32BE(1), frames.bytes.length - 5);
-    const batch = messageDefinition("PublishBatchRequest").deserialize(frames.bytes.subarray(5));
+    const batch = messageCodecByName("PublishBatchRequest").deserialize(frames.bytes.subarray(5));
     const events = Reflect.get(batch, "events") as readonly EventMessage[];
     assert.equal(events.length, 100);
     events.forEach((event, index) => {
@@ -29,16 +29,16 @@ test("EventFrames.fill makes a batch that protobuf reads", () => {
   }
 });
 
-test("EventFrames of one event is a PublishRequest", () => {
-  const frames = new EventFrames({ ...options, count: 1 });
+test("PublishRequestTemplate of one event is a PublishRequest", () => {
+  const frames = new PublishRequestTemplate({ ...options, count: 1 });
   frames.fill(7, 1_700_000_000_000);
-  const request = messageDefinition("PublishRequest").deserialize(frames.bytes.subarray(5));
+  const request = messageCodecByName("PublishRequest").deserialize(frames.bytes.subarray(5));
   const event = Reflect.get(request, "event") as EventMessage;
   assert.equal(event.message_id, "abc123-0000000007");
 });
 
-test("readDigits reads the number of an id, -1 for anything else", () => {
-  assert.equal(readDigits(Buffer.from("x0000000042"), 1), 42);
-  assert.equal(readDigits(Buffer.from("x00000000a2"), 1), -1);
-  assert.equal(readDigits(Buffer.from("x0000"), 1), -1);
+test("readEventNumber reads the number of an id, -1 for anything else", () => {
+  assert.equal(readEventNumber(Buffer.from("x0000000042"), 1), 42);
+  assert.equal(readEventNumber(Buffer.from("x00000000a2"), 1), -1);
+  assert.equal(readEventNumber(Buffer.from("x0000"), 1), -1);
 });

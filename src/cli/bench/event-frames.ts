@@ -12,7 +12,7 @@ const numberDigits = 10;
 const dueBytes = 6;
 const dueTemplate = 2 ** 41;
 
-export interface EventFramesOptions {
+export interface PublishTemplateOptions {
   readonly run: string;
   readonly topic: string;
   readonly payloadBytes: number;
@@ -21,7 +21,7 @@ export interface EventFramesOptions {
 }
 
 /** A framed PublishRequest (count 1), PublishBatchRequest or PublishStreamRequest. */
-export class EventFrames {
+export class PublishRequestTemplate {
   /** The encoded request, which fill() updates in place. */
   readonly bytes: Buffer;
   readonly #stride: number;
@@ -29,7 +29,7 @@ export class EventFrames {
   readonly #firstDue: number;
   readonly #count: number;
 
-  constructor(options: EventFramesOptions) {
+  constructor(options: PublishTemplateOptions) {
     const event = encodeEvent(options);
     // Encode the event as field 1, which holds the events in all three publish request types.
     const field = encodeBytesField(1, event);
@@ -55,7 +55,7 @@ export class EventFrames {
 }
 
 /** Parses the ten digits of an event id at offset `at`. Returns -1 if they are not all digits. */
-export function readDigits(bytes: Uint8Array, at: number): number {
+export function readEventNumber(bytes: Uint8Array, at: number): number {
   let value = 0;
   for (let i = at; i < at + numberDigits; i++) {
     const digit = (bytes[i] as number) - 48;
@@ -79,7 +79,7 @@ function writeDigits(bytes: Buffer, at: number, value: number): void {
   }
 }
 
-function encodeEvent({ run, topic, payloadBytes }: EventFramesOptions): Buffer {
+function encodeEvent({ run, topic, payloadBytes }: PublishTemplateOptions): Buffer {
   const meta = { source: "bench", tenant: "tenant-07", trace: "0af7651916cd43dd8448eb211c80319c" };
   const entries = Object.entries(meta).map(([key, value]) =>
     encodeBytesField(5, Buffer.concat([encodeBytesField(1, key), encodeBytesField(2, value)])),

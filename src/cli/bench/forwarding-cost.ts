@@ -7,8 +7,13 @@
  * processes. The supervisor does no work for an established connection.
  */
 import { assert, must } from "../../base/assert.ts";
-import type { RespCommand, RespLink } from "../transfer/resp-link.ts";
-import { commandLoops, parseRespAddress, runLoops, withRespConnections } from "./closed-loops.ts";
+import type { RespCommand, PipelinedRespClient } from "../transfer/resp-link.ts";
+import {
+  createCommandLoops,
+  parseRespAddress,
+  runRequestLoops,
+  withRespConnections,
+} from "./closed-loops.ts";
 import type { BenchTiming } from "./closed-loops.ts";
 import type { BenchServerAddresses } from "./temporary-server.ts";
 import { fetchKeyPortLookup } from "./shard-layout.ts";
@@ -31,7 +36,7 @@ export type CommandCpuCost = Readonly<Record<(typeof ways)[number], number>>;
  */
 export type ForwardingCost = Readonly<Record<"SET" | "GET", CommandCpuCost | null>>;
 
-type Clients = Readonly<Record<keyof CommandCpuCost | "observer", readonly RespLink[]>>;
+type Clients = Readonly<Record<keyof CommandCpuCost | "observer", readonly PipelinedRespClient[]>>;
 
 /**
  * Measures the forwarding cost. The server must have two shards and no hash slot move in progress.
@@ -77,7 +82,7 @@ async function costOf(
 ): Promise<CommandCpuCost | null> {
   const pipeline = (): RespCommand[] => Array.from({ length: FORWARDING_PIPELINE_DEPTH }, command);
   const run = (way: keyof CommandCpuCost, ms: number) =>
-    runLoops(ms, commandLoops(clients[way], pipeline));
+    runRequestLoops(ms, createCommandLoops(clients[way], pipeline));
   const used = async () =>
     parseCpuMicros(String(await must(clients.observer[0]).request(["INFO", "cpu"])));
   for (const way of ways) await run(way, timing.warmUpMs / ways.length);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { benchOptions } from "./bench-options.ts";
+import { resolveBenchOptions } from "./bench-options.ts";
 import { createPacer } from "./pacer.ts";
 import { EventTally } from "./tally.ts";
 
@@ -8,7 +8,7 @@ test("createPacer() starts calls at its rate until the duration is over", async 
   let now = 0;
   t.mock.method(performance, "now", () => now);
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const options = benchOptions("lag", { rate: 5_000, batch: 100, durationMs: 300 });
+  const options = resolveBenchOptions("lag", { rate: 5_000, batch: 100, durationMs: 300 });
   const next = createPacer(options, new EventTally());
   const starts: number[] = [];
   const publishing = (async () => {

@@ -2,7 +2,7 @@
 import type { Percentiles } from "./bench-result.ts";
 import type { Histogram } from "./histogram.ts";
 
-export function percentiles(histogram: Histogram): Percentiles {
+export function percentilesOfHistogram(histogram: Histogram): Percentiles {
   return {
     p50: histogram.percentile(0.5),
     p95: histogram.percentile(0.95),

@@ -7,7 +7,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { ProtobufReader } from "../../base/protobuf.ts";
 import type { BenchOptions } from "./bench-options.ts";
-import { EventFrames } from "./event-frames.ts";
+import { PublishRequestTemplate } from "./event-frames.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
 import type { EventTally } from "./tally.ts";
@@ -40,7 +40,10 @@ export interface PublisherState {
 }
 
 /** Makes unary publish calls, one at a time, until the run is over. */
-export async function publishCalls(job: PublisherState, connection: GrpcConnection): Promise<void> {
+export async function runUnaryPublisher(
+  job: PublisherState,
+  connection: GrpcConnection,
+): Promise<void> {
   const { options, tally } = job;
   const frames = framesOf(job);
   const path = paths[options.call];
@@ -61,7 +64,7 @@ export async function publishCalls(job: PublisherState, connection: GrpcConnecti
 }
 
 /** Keeps `window` messages in flight until the run is over. Resolves after the last response. */
-export function publishStream(job: PublisherState, connection: GrpcConnection): Promise<void> {
+export function runStreamPublisher(job: PublisherState, connection: GrpcConnection): Promise<void> {
   return new Promise((resolve, reject) => {
     const stream = new WindowedStream(job, (handlers) =>
       connection.stream(paths.stream, {
@@ -74,7 +77,7 @@ export function publishStream(job: PublisherState, connection: GrpcConnection): 
 }
 
 interface Message {
-  readonly frames: EventFrames;
+  readonly frames: PublishRequestTemplate;
   first: number;
   start: number;
 }
@@ -142,9 +145,14 @@ class WindowedStream {
   }
 }
 
-function framesOf({ run, nextTopic, options }: PublisherState): EventFrames {
+function framesOf({ run, nextTopic, options }: PublisherState): PublishRequestTemplate {
   const topic = nextTopic();
-  return new EventFrames({ run, topic, payloadBytes: options.payloadBytes, count: options.batch });
+  return new PublishRequestTemplate({
+    run,
+    topic,
+    payloadBytes: options.payloadBytes,
+    count: options.batch,
+  });
 }
 
 interface Answer {

@@ -6,7 +6,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { listenGrpc } from "../../protocols/grpc/listen.ts";
 import type { BenchOptions, BenchProfile } from "./bench-options.ts";
-import { benchOptions, benchProfiles } from "./bench-options.ts";
+import { resolveBenchOptions, benchProfiles } from "./bench-options.ts";
 import { isCleanRun } from "./bench-result.ts";
 import { runBench } from "./run-bench.ts";
 
@@ -42,7 +42,7 @@ const counts: Readonly<Record<BenchProfile, number>> = {
 for (const profile of Object.keys(benchProfiles) as BenchProfile[]) {
   test(`runBench receives all it published: ${profile}`, async (t) => {
     const { address } = await serve(t);
-    const options = benchOptions(profile, { ...small, events: counts[profile], address });
+    const options = resolveBenchOptions(profile, { ...small, events: counts[profile], address });
     const result = await runBench(options, silent);
     assert.ok(isCleanRun(result), JSON.stringify(result));
     assert.equal(result.published.events, counts[profile]);
@@ -55,7 +55,7 @@ for (const profile of Object.keys(benchProfiles) as BenchProfile[]) {
 // The lower bound depends on the machine's speed, so only pacer.test.ts checks it.
 test("runBench is not faster than its rate", async (t) => {
   const { address } = await serve(t);
-  const options = benchOptions("lag", { ...small, rate: 5_000, events: 1_500, address });
+  const options = resolveBenchOptions("lag", { ...small, rate: 5_000, events: 1_500, address });
   const { events, ms } = (await runBench(options, silent)).published;
   assert.equal(events, 1_500);
   assert.ok(ms >= 250, `${ms} ms`);
@@ -74,13 +74,13 @@ test("runBench counts duplicate events and events from other publishers", async 
         return subscriber.deliver({ ...delivery, events: twice });
       },
     });
-  const options = benchOptions("harness", { ...small, events: 300, publishers: 1, address });
+  const options = resolveBenchOptions("harness", { ...small, events: 300, publishers: 1, address });
   const result = await runBench(options, silent);
   assert.ok(result.duplicates > 0 && result.duplicates === result.foreign);
   assert.equal(result.lost, 0);
 });
 
 test("runBench rejects when there is no server", async () => {
-  const run = runBench(benchOptions("harness", { address: "127.0.0.1:1" }), silent);
+  const run = runBench(resolveBenchOptions("harness", { address: "127.0.0.1:1" }), silent);
   await assert.rejects(run, (error) => isCronosError(error, "UNAVAILABLE"));
 });

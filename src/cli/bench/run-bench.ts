@@ -13,9 +13,9 @@ import type { BenchReporter, BenchResult } from "./bench-result.ts";
 import { GrpcConnection, frameGrpcMessage } from "./grpc-connection.ts";
 import { Histogram } from "./histogram.ts";
 import { createPacer } from "./pacer.ts";
-import { percentiles } from "./percentiles.ts";
+import { percentilesOfHistogram } from "./percentiles.ts";
 import type { PublisherState } from "./publisher.ts";
-import { publishCalls, publishStream } from "./publisher.ts";
+import { runUnaryPublisher, runStreamPublisher } from "./publisher.ts";
 import { Subscriber } from "./subscriber.ts";
 import { EventTally } from "./tally.ts";
 
@@ -122,7 +122,7 @@ class Bench {
   }
 
   async #publish(job: PublisherState): Promise<void> {
-    const publish = this.#options.call === "stream" ? publishStream : publishCalls;
+    const publish = this.#options.call === "stream" ? runStreamPublisher : runUnaryPublisher;
     await Promise.all(
       Array.from({ length: this.#options.publishers }, (_, index) => {
         const connection = this.#connections[index % this.#connections.length];
@@ -197,7 +197,7 @@ class Bench {
         failures: job.failures,
         ms: publishedAt - startedAt,
         perSecond: rate(tally.stored, publishedAt - startedAt),
-        latencyMs: percentiles(this.#latency),
+        latencyMs: percentilesOfHistogram(this.#latency),
       },
       delivered: {
         events: tally.received,
@@ -205,7 +205,7 @@ class Bench {
         ackRefused: this.#subscribers.reduce((sum, each) => sum + each.refused, 0),
         ms: Math.max(0, lastAckAt - firstDueAt),
         perSecond: rate(this.#acknowledged(), lastAckAt - firstDueAt),
-        lagMs: percentiles(this.#lag),
+        lagMs: percentilesOfHistogram(this.#lag),
       },
       lost: this.#subscribers.length === 0 ? 0 : tally.lost(),
       early: tally.early,

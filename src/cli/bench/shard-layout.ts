@@ -4,11 +4,11 @@
  */
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
-import { readShards } from "../cluster/remote-shards.ts";
-import { RespLink } from "../transfer/resp-link.ts";
+import { fetchShardsStatus } from "../cluster/remote-shards.ts";
+import { PipelinedRespClient } from "../transfer/resp-link.ts";
 import { parseRespAddress } from "./closed-loops.ts";
 import type { BenchServerAddresses } from "./temporary-server.ts";
 
@@ -31,7 +31,7 @@ export async function waitForStableShards(
   msMax = SETTLE_TIMEOUT_MS,
 ): Promise<ShardsStatus> {
   for (const until = performance.now() + msMax; ; await sleep(POLL_MS)) {
-    const status = await readShards(`http://${server.http}`);
+    const status = await fetchShardsStatus(`http://${server.http}`);
     if (!status.isMoving && status.shards.every(({ isUp }) => isUp)) return status;
     if (performance.now() < until) continue;
     const text = `The shards have not settled after ${Math.round(msMax / 1_000)} s`;
@@ -43,11 +43,11 @@ export async function waitForStableShards(
 export async function fetchKeyPortLookup(
   server: BenchServerAddresses,
 ): Promise<(key: string) => number> {
-  const link = await RespLink.open(parseRespAddress(server.resp));
+  const link = await PipelinedRespClient.open(parseRespAddress(server.resp));
   const reply = await link.request(["CLUSTER", "SLOTS"]).finally(() => link.close());
   const rows = reply as readonly SlotsRow[];
   return (key) => {
-    const slot = keySlot(Buffer.from(key));
+    const slot = hashSlotOfKey(Buffer.from(key));
     const port = rows.find(([first, last]) => slot >= first && slot <= last)?.[2][1];
     if (port === undefined) throw new CronosError("UNAVAILABLE", `No shard has slot ${slot}`);
     return port;

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
 import { HttpClient } from "../http-client.ts";
-import { benchOptions } from "./bench-options.ts";
+import { resolveBenchOptions } from "./bench-options.ts";
 import { isCleanRun } from "./bench-result.ts";
 import {
-  commandLoops,
+  createCommandLoops,
   measureThroughput,
   parseRespAddress,
   withRespConnections,
@@ -62,7 +62,7 @@ const events: ShardWorkload = async (server, timing) => {
   const load = { topics: 12, publishers: 48, connections: CONNECTIONS, subscribers: 0 };
   const times = { delayMs: 3_600_000, durationMs: timing.warmUpMs + timing.durationMs };
   let warm = { stored: 0, elapsedMs: 0 };
-  const running = runBench(benchOptions("harness", { address, ...load, ...times }), {
+  const running = runBench(resolveBenchOptions("harness", { address, ...load, ...times }), {
     progress: (progress) => void (progress.elapsedMs <= timing.warmUpMs && (warm = progress)),
   });
   const [result] = await Promise.all([running, distributeTopics(server, load.topics, running)]);
@@ -146,7 +146,7 @@ function commands(
   },
 ): Promise<number> {
   return withRespConnections(parseRespAddress(resp), load.clients, (links) => {
-    return measureThroughput(load.timing, commandLoops(links, load.pipeline));
+    return measureThroughput(load.timing, createCommandLoops(links, load.pipeline));
   });
 }
 

@@ -2,10 +2,10 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { must } from "../../base/assert.ts";
-import { SLOT_COUNT } from "../../base/crc16.ts";
+import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import { changeShards } from "../cluster/remote-shards.ts";
-import { RespLink } from "../transfer/resp-link.ts";
+import { PipelinedRespClient } from "../transfer/resp-link.ts";
 import type { RespEndpoint } from "../transfer/resp-link.ts";
 import { parseRespAddress, withRespConnections } from "./closed-loops.ts";
 import { Histogram } from "./histogram.ts";
@@ -47,7 +47,7 @@ export interface KeyTrafficState {
  * Fills shard 0 and moves all slots to shard 1 under load. The server must be empty, with two
  * shards and no move in progress.
  */
-export async function moveUnderLoad(
+export async function measureShardMove(
   server: BenchServerAddresses,
   bytes: number,
 ): Promise<MoveStatistics> {
@@ -57,7 +57,10 @@ export async function moveUnderLoad(
   const use: KeyTrafficState = { place, keys, times: new Histogram(), isOver: false, failed: 0 };
   const began = performance.now();
   const move = async (): Promise<number> => {
-    await changeShards(`http://${server.http}`, "move", { shard: 1, slots: `0-${SLOT_COUNT - 1}` });
+    await changeShards(`http://${server.http}`, "move", {
+      shard: 1,
+      slots: `0-${HASH_SLOT_COUNT - 1}`,
+    });
     const msMax = MOVE_MS_MAX.least + MOVE_MS_MAX.perKey * keys.length;
     const { shards } = await waitForStableShards(server, msMax);
     if (shards[1]?.keys === keys.length) return (performance.now() - began) / 1_000;
@@ -85,7 +88,7 @@ async function keysOfFirstShard(server: BenchServerAddresses, count: number): Pr
   return keys;
 }
 
-async function fill(link: RespLink, keys: readonly string[]): Promise<void> {
+async function fill(link: PipelinedRespClient, keys: readonly string[]): Promise<void> {
   for (let at = 0; at < keys.length; at += FILL_BATCH_SIZE) {
     const some = keys.slice(at, at + FILL_BATCH_SIZE);
     // The values are random so that the file system cannot compress them.
@@ -97,9 +100,9 @@ async function fill(link: RespLink, keys: readonly string[]): Promise<void> {
  * Runs one client that alternates reads and writes. Both replies show whether the value is intact.
  */
 export async function runKeyTraffic(use: KeyTrafficState): Promise<void> {
-  let link: RespLink | undefined;
+  let link: PipelinedRespClient | undefined;
   for (let isWrite = false; !use.isOver; isWrite = !isWrite) {
-    link ??= await RespLink.open(use.place);
+    link ??= await PipelinedRespClient.open(use.place);
     const key = must(use.keys[Math.floor(Math.random() * use.keys.length)]);
     const began = performance.now();
     const command = isWrite ? ["SETRANGE", key, 0, "y"] : ["STRLEN", key];
@@ -112,7 +115,7 @@ export async function runKeyTraffic(use: KeyTrafficState): Promise<void> {
 }
 
 /** Formats the result as table rows of a label and a value. */
-export function moveResultRows(move: MoveStatistics): [string, string][] {
+export function formatMoveStatistics(move: MoveStatistics): [string, string][] {
   const [p50, p99, max] = [move.p50Ms, move.p99Ms, move.maxMs].map((ms) => `${ms.toFixed(1)} ms`);
   const megabytes = Number((move.bytes / 2 ** 20).toFixed(1));
   return [

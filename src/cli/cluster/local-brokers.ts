@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { must } from "../../base/assert.ts";
 import { HttpClient } from "../http-client.ts";
-import { natsConfig, quoteNatsString } from "./nats-config.ts";
+import { buildNatsConfig, quoteNatsString } from "./nats-config.ts";
 import { reservePort } from "./reserve-port.ts";
 
 const ATTEMPTS_MAX = 3;
@@ -246,7 +246,7 @@ async function planServers(
       cluster: between ? ["no_advertise: true", `advertise: "${between.advertised}"`] : [],
     };
     const log = `log_file: ${quoteNatsString(join(storeDirectory, "server.log"))}\n`;
-    await writeFile(plan.configPath, natsConfig(place, version) + log + accessText(access));
+    await writeFile(plan.configPath, buildNatsConfig(place, version) + log + accessText(access));
   }
   return plans;
 }

@@ -26,7 +26,7 @@ export interface NatsServerSettings {
  * Returns the configuration file. Pass the nats-server `version` to omit settings that old versions
  * reject.
  */
-export function natsConfig(place: NatsServerSettings, version = ""): string {
+export function buildNatsConfig(place: NatsServerSettings, version = ""): string {
   const { jetstream = [], cluster = [] } = place;
   const sync = [
     "# Without this, a power cut loses acknowledged writes. nats-server 2.9 refuses the line.",

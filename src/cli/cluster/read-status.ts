@@ -1,9 +1,9 @@
 /** Fetches and formats the status of nodes and shards for `cronosdb cluster status`. */
 import { isCronosError } from "../../base/errors.ts";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
-import { readCluster, formatClusterStatus } from "./remote-cluster.ts";
+import { fetchClusterStatus, formatClusterStatus } from "./remote-cluster.ts";
 import type { ClusterStatus } from "./remote-cluster.ts";
-import { readShards, formatShardsStatus } from "./remote-shards.ts";
+import { fetchShardsStatus, formatShardsStatus } from "./remote-shards.ts";
 
 export interface ClusterAndShardStatus {
   readonly cluster: ClusterStatus | undefined;
@@ -14,7 +14,7 @@ export interface ClusterAndShardStatus {
 export async function readStatus(url: string): Promise<ClusterAndShardStatus> {
   let cluster: ClusterStatus;
   try {
-    cluster = await readCluster(url);
+    cluster = await fetchClusterStatus(url);
   } catch (error) {
     const shards = isCronosError(error, "INVALID_ARGUMENT") ? await shardsAt(url) : undefined;
     if (shards === undefined) throw error;
@@ -29,7 +29,7 @@ export async function readStatus(url: string): Promise<ClusterAndShardStatus> {
  * server runs an older version. The nodes can still be shown.
  */
 async function shardsAt(url: string): Promise<ShardsStatus | undefined> {
-  const status = await readShards(url).catch(() => undefined);
+  const status = await fetchShardsStatus(url).catch(() => undefined);
   return status?.shards.length === 0 ? undefined : status;
 }
 

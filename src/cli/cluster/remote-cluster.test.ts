@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { readCluster, formatClusterStatus, transferLeadership } from "./remote-cluster.ts";
+import { fetchClusterStatus, formatClusterStatus, transferLeadership } from "./remote-cluster.ts";
 
 const addresses = { http: "10.0.0.1:8080" };
 const node = { index: 120, recordsBehind: 0, lagMs: 0, isFull: false, addresses };
@@ -45,12 +45,12 @@ async function serve(t: TestContext, answers: Readonly<Record<string, object>>) 
   return { asked, port: (server.address() as AddressInfo).port };
 }
 
-test("readCluster() logs in with the URL's credentials, and the status is shown as a table", async (t) => {
+test("fetchClusterStatus() logs in with the URL's credentials, and the status is shown as a table", async (t) => {
   const { asked, port } = await serve(t, {
     "/api/v1/cluster": view,
     "/api/v1/cluster/brokers": brokers,
   });
-  const read = await readCluster(`http://ann:a%40b@127.0.0.1:${port}/`);
+  const read = await fetchClusterStatus(`http://ann:a%40b@127.0.0.1:${port}/`);
   assert.deepEqual(read, { ...view, brokers });
   const credentials = Buffer.from("ann:a@b").toString("base64");
   assert.equal(asked[0], `GET /api/v1/cluster Basic ${credentials}`);
@@ -88,17 +88,17 @@ test("formatClusterStatus() lists the replicas of each stream with their last se
 test("errors name the server without its password", async (t) => {
   const { port } = await serve(t, { "/api/v1/cluster": { node: "x", nodes: [] } });
   const address = `127.0.0.1:${port}`;
-  await assert.rejects(readCluster(address), /is not part of a cluster/);
+  await assert.rejects(fetchClusterStatus(address), /is not part of a cluster/);
   await assert.rejects(transferLeadership(`http://ann:secret@${address}`, "n2"), (error) => {
     return /answers 404: No path/.test(String(error)) && !String(error).includes("secret");
   });
-  const gone = readCluster("http://ann:secret@127.0.0.1:1");
+  const gone = fetchClusterStatus("http://ann:secret@127.0.0.1:1");
   await assert.rejects(gone, /No answer from .*127.0.0.1:1:/);
-  await assert.rejects(readCluster("http://a b"), /URL must be as http:/);
+  await assert.rejects(fetchClusterStatus("http://a b"), /URL must be as http:/);
 });
 
-test("readCluster() keeps the path of a server behind a proxy", async (t) => {
+test("fetchClusterStatus() keeps the path of a server behind a proxy", async (t) => {
   const answers = { "/db/api/v1/cluster": view, "/db/api/v1/cluster/brokers": brokers };
   const { port } = await serve(t, answers);
-  assert.equal((await readCluster(`http://127.0.0.1:${port}/db/`)).leader, "n1");
+  assert.equal((await fetchClusterStatus(`http://127.0.0.1:${port}/db/`)).leader, "n1");
 });

@@ -36,7 +36,7 @@ export interface ClusterStatus extends ClusterView {
   readonly brokers: ClusterBrokers;
 }
 
-export async function readCluster(url: string): Promise<ClusterStatus> {
+export async function fetchClusterStatus(url: string): Promise<ClusterStatus> {
   const view = (await requestJson(url, "/api/v1/cluster")) as ClusterView;
   if (view.nodes.length > 0) {
     const brokers = await requestJson(url, "/api/v1/cluster/brokers");

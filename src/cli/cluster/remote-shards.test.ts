@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { formatShardsStatus, waitForMoves, waitForTopicMove } from "./remote-shards.ts";
+import { formatShardsStatus, waitForShardMoves, waitForTopicMove } from "./remote-shards.ts";
 
 const shard = { shard: 0, isUp: true, slots: 8192, plannedSlots: 8192, topics: 0, followers: [] };
 const done: ShardsStatus = { isMoving: false, drainedNodes: [], shards: [shard] };
@@ -30,7 +30,7 @@ test("formatShardsStatus() has a line for each shard, with nodes if there are an
   );
 });
 
-test("waitForMoves() tolerates an unreachable server for a while, and reports a persistent problem once", async () => {
+test("waitForShardMoves() tolerates an unreachable server for a while, and reports a persistent problem once", async () => {
   const clock = new SimulatedClock();
   const told: string[] = [];
   const read = async (): Promise<ShardsStatus> => {
@@ -39,10 +39,10 @@ test("waitForMoves() tolerates an unreachable server for a while, and reports a 
     return seconds < 50 ? { ...done, isMoving: true, problem: "Disk full" } : done;
   };
   const waiting = { read, clock, tell: (problem: string) => void told.push(problem) };
-  const moved = waitForMoves(waiting);
+  const moved = waitForShardMoves(waiting);
   await clock.advance(61_000);
   assert.deepEqual([await moved, told], [done, ["Disk full"]]);
-  const refused = assert.rejects(waitForMoves(waiting), /The change is stored and continues/);
+  const refused = assert.rejects(waitForShardMoves(waiting), /The change is stored and continues/);
   await clock.advance(61_000);
   await refused;
 });

@@ -19,7 +19,7 @@ const PROBLEM_MS = 10_000;
 
 export type ShardAction = "add" | "drain" | "move" | "divide" | "rebalance" | "replicas";
 
-export async function readShards(url: string): Promise<ShardsStatus> {
+export async function fetchShardsStatus(url: string): Promise<ShardsStatus> {
   return (await requestJson(url, "/api/v1/shards")) as ShardsStatus;
 }
 
@@ -36,7 +36,11 @@ export interface MoveWaitOptions {
 }
 
 /** Resolves when no data is moving between shards and all shards are up. */
-export async function waitForMoves({ read, clock, tell }: MoveWaitOptions): Promise<ShardsStatus> {
+export async function waitForShardMoves({
+  read,
+  clock,
+  tell,
+}: MoveWaitOptions): Promise<ShardsStatus> {
   const alive = clock.keepAlive();
   let heardAt = clock.monotonic();
   let fineAt = clock.monotonic();
@@ -69,7 +73,7 @@ export async function waitForTopicMove(
   waiting: MoveWaitOptions & { readonly again: () => Promise<ShardsStatus> },
 ): Promise<ShardsStatus> {
   for (;;) {
-    const status = await waitForMoves(waiting);
+    const status = await waitForShardMoves(waiting);
     if (status.problem !== undefined) return status;
     const asked = await waiting.again();
     if (!asked.isMoving) return asked;

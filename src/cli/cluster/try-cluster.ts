@@ -35,7 +35,7 @@ const program = process.argv[1] ?? "";
 const moreFolders = ["/usr/sbin", "/usr/local/sbin"];
 
 /** Runs the cluster until a termination signal arrives. `flags` are passed to every node. */
-export async function tryCluster(
+export async function runTrialCluster(
   print: (line: string) => void,
   ports: FirstNodePorts,
   flags: readonly string[],

@@ -1,9 +1,9 @@
 /** Formats the report of `cronosdb inspect` as text or JSON. */
 import { formatSize } from "../../server/config/units.ts";
-import type { DataReport } from "./inspect-data.ts";
+import type { InspectionReport } from "./inspect-data.ts";
 
 /** Formats the report as text. The last line says whether there are faults. */
-export function formatReport(report: DataReport): string {
+export function formatReport(report: InspectionReport): string {
   const { dataDir, log, store, faults, repairable } = report;
   const extent = report.isNode
     ? "in the cluster that this node belongs to"
@@ -48,7 +48,7 @@ export function formatReport(report: DataReport): string {
 }
 
 /** Formats the report as a single JSON object. */
-export function reportJson({ store, ...report }: DataReport): string {
+export function formatReportAsJson({ store, ...report }: InspectionReport): string {
   const isSound = report.faults.length === 0;
   if (store === undefined) return JSON.stringify({ ...report, isSound });
   const byModel = [...store.byFirstByte].map(([byte, count]) => {

@@ -15,7 +15,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { openLmdbTree } from "../../store/lmdb/lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
-import { formatReport, reportJson } from "./format-report.ts";
+import { formatReport, formatReportAsJson } from "./format-report.ts";
 import { inspectData } from "./inspect-data.ts";
 
 const disk = new RealDisk();
@@ -84,7 +84,7 @@ test("inspectData() counts the contents of an intact log and store", async (cont
   assert.equal(report.store?.rows, 3);
   assert.equal(report.store.appliedIndex, 5);
   assert.match(formatReport(report), /Store: 3 rows.*\n[^]*Every checksum is correct$/);
-  const json = JSON.parse(reportJson(report));
+  const json = JSON.parse(formatReportAsJson(report));
   assert.equal(json.isSound, true);
   assert.deepEqual(json.store.byModel[0], { model: "0x61", rows: 2, bytes: 20 });
 });
@@ -107,7 +107,7 @@ test("inspectData() finds a row of the store that was changed", async (context) 
   const report = await inspectData(directory, parts);
   assert.equal(report.faults.length, 1);
   assert.match(formatReport(report), /FAULT .*base\.mdb.*\n1 faults$/);
-  assert.equal(JSON.parse(reportJson(report)).isSound, false);
+  assert.equal(JSON.parse(formatReportAsJson(report)).isSound, false);
 });
 
 test("inspectData() counts the rows in runs, and finds a damaged one", async (context) => {
@@ -220,5 +220,5 @@ test("inspectData() accepts a log that was never flushed", async (context) => {
   assert.deepEqual(report.faults, []);
   assert.equal(report.store, undefined);
   assert.match(formatReport(report), /Store: nothing has been flushed yet/);
-  assert.equal(JSON.parse(reportJson(report)).store, undefined);
+  assert.equal(JSON.parse(formatReportAsJson(report)).store, undefined);
 });

@@ -17,7 +17,7 @@ import { inspectKeys } from "./inspect-keys.ts";
 import { inspectLog } from "./inspect-log.ts";
 import type { LogReport } from "./inspect-log.ts";
 
-export interface DataReport {
+export interface InspectionReport {
   readonly dataDir: string;
   readonly log: LogReport;
   /** True if the directory belongs to a cluster node, whose log is stored in NATS. */
@@ -31,7 +31,7 @@ export interface DataReport {
 }
 
 /** The storage dependencies, which tests replace. */
-export interface InspectParts {
+export interface InspectDependencies {
   readonly disk: Disk;
   readonly verifyStore: (directory: string) => Promise<LmdbTreeReport>;
   /** Opens the store's rows for reading only. */
@@ -42,7 +42,10 @@ export interface InspectParts {
  * Reads and checks everything in `dataDir`. Rejects with LOCKED while a server has it open, with
  * NOT_FOUND when there is no database.
  */
-export async function inspectData(dataDir: string, parts: InspectParts): Promise<DataReport> {
+export async function inspectData(
+  dataDir: string,
+  parts: InspectDependencies,
+): Promise<InspectionReport> {
   const { disk } = parts;
   await refuseUnfinishedCopy(disk, dataDir);
   const found = await findLogDirectory(disk, dataDir);
@@ -93,7 +96,7 @@ async function lockIfWritable(disk: Disk, dataDir: string): Promise<() => Promis
 
 async function inspectStore(
   directory: string,
-  { disk, verifyStore }: InspectParts,
+  { disk, verifyStore }: InspectDependencies,
 ): Promise<LmdbTreeReport | undefined> {
   if (!(await disk.exists(directory))) return undefined;
   try {
@@ -109,7 +112,7 @@ async function inspectStore(
 
 async function inspectRows(
   place: { dataDir: string; directory: string; store: LmdbTreeReport | undefined },
-  { disk, openRows }: InspectParts,
+  { disk, openRows }: InspectDependencies,
 ): Promise<string[]> {
   const { dataDir, directory, store } = place;
   const base = store === undefined ? openMemoryTree() : openRows(`${dataDir}/store`);

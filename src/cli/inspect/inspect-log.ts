@@ -10,7 +10,7 @@ import { verifySegments } from "../../log/segments/verify-segments.ts";
 import type { SegmentReport } from "../../log/segments/verify-segments.ts";
 import type { Disk } from "../../ports/disk.ts";
 
-export interface SegmentContents {
+export interface SegmentMutationStats {
   puts: number;
   deletes: number;
   rangeDeletes: number;
@@ -19,7 +19,7 @@ export interface SegmentContents {
   lastTime: number;
 }
 
-export type InspectedSegment = SegmentReport & Readonly<SegmentContents>;
+export type InspectedSegment = SegmentReport & Readonly<SegmentMutationStats>;
 
 export interface LogReport {
   readonly directory: string;
@@ -61,12 +61,12 @@ export async function inspectLog(disk: Disk, directory: string): Promise<LogRepo
   return { directory, segments, lastIndex, missingEnd: isCut ? missing : undefined, faults };
 }
 
-function emptyContents(): SegmentContents {
+function emptyContents(): SegmentMutationStats {
   return { puts: 0, deletes: 0, rangeDeletes: 0, firstTime: 0, lastTime: 0 };
 }
 
 /** Adds the mutations of the record; returns the error of a malformed body. */
-function addRecord(contents: SegmentContents, { time, body }: LogRecord): string | undefined {
+function addRecord(contents: SegmentMutationStats, { time, body }: LogRecord): string | undefined {
   if (contents.firstTime === 0) contents.firstTime = time;
   contents.lastTime = time;
   try {

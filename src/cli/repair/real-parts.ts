@@ -5,9 +5,9 @@ import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
-import type { RepairParts } from "./repair-data.ts";
+import type { RepairDependencies } from "./repair-data.ts";
 
-export function realRepairParts(): RepairParts {
+export function createRepairDependencies(): RepairDependencies {
   const disk = new RealDisk();
   const warn = (message: string): void => void process.stderr.write(`cronosdb: ${message}\n`);
   return {

@@ -33,7 +33,7 @@ import { repairRuns } from "../../store/runs/repair-runs.ts";
 import { recoverRowValues, repairRows } from "./plan-rows.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 
-export interface RepairParts {
+export interface RepairDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
@@ -62,7 +62,7 @@ export interface RepairOptions {
  */
 export async function repairData(
   dataDir: string,
-  parts: RepairParts,
+  parts: RepairDependencies,
   options: RepairOptions = {},
 ): Promise<RepairReport> {
   const { disk } = parts;
@@ -84,11 +84,15 @@ class DataRepair implements RepairReport {
   readonly repaired: string[] = [];
   readonly lost: string[] = [];
   readonly #dataDir: string;
-  readonly #parts: RepairParts;
+  readonly #parts: RepairDependencies;
   readonly #acceptLoss: boolean;
   readonly #amend: RepairOptions["amend"];
 
-  constructor(dataDir: string, parts: RepairParts, { acceptLoss = false, amend }: RepairOptions) {
+  constructor(
+    dataDir: string,
+    parts: RepairDependencies,
+    { acceptLoss = false, amend }: RepairOptions,
+  ) {
     this.#dataDir = dataDir;
     this.#parts = parts;
     this.#acceptLoss = acceptLoss;

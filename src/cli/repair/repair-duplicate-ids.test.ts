@@ -9,7 +9,7 @@ import { must } from "../../base/assert.ts";
 import { hashedKeyPattern } from "../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../models/namespaces/rows.ts";
 import { openEmbedded } from "../../sharding/open-embedded.ts";
-import { realRepairParts } from "./real-parts.ts";
+import { createRepairDependencies } from "./real-parts.ts";
 import { repairDuplicateIds } from "./repair-duplicate-ids.ts";
 
 const quiet = { warn: (): void => {} };
@@ -36,7 +36,7 @@ test("open() lists all duplicate ids, and repair sets them aside without a loss"
     details: { duplicateIds: { "global.a": ids.map(String), "global.b": ["7"] } },
   });
 
-  const parts = realRepairParts();
+  const parts = createRepairDependencies();
   cpSync(join(path, "shards/2"), join(folder, "before"), { recursive: true });
   const lines = await repairDuplicateIds(path, parts);
   assert.equal(lines.length, 81);

@@ -21,7 +21,7 @@ import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts"
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { findConfirmedDuplicateIds } from "../../sharding/documents/settled-duplicates.ts";
-import type { RepairParts } from "./repair-data.ts";
+import type { RepairDependencies } from "./repair-data.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 
 /** The number of documents that share one fsync. */
@@ -30,18 +30,21 @@ const BATCH_DOCUMENTS = 32;
 /**
  * Moves documents with a duplicate _id to separate buckets. Returns a message for each document.
  */
-export async function repairDuplicateIds(dataDir: string, parts: RepairParts): Promise<string[]> {
+export async function repairDuplicateIds(
+  dataDir: string,
+  parts: RepairDependencies,
+): Promise<string[]> {
   if ((await listNonMetaShards(parts.disk, dataDir)).length === 0) return [];
   return new DuplicatesRepair(dataDir, parts).run();
 }
 
 class DuplicatesRepair {
   readonly #dataDir: string;
-  readonly #parts: RepairParts;
+  readonly #parts: RepairDependencies;
   readonly #shards = new Map<number, Shard>();
   readonly #catalog = new BucketCatalog();
 
-  constructor(dataDir: string, parts: RepairParts) {
+  constructor(dataDir: string, parts: RepairDependencies) {
     this.#dataDir = dataDir;
     this.#parts = parts;
   }

@@ -25,7 +25,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { readShardPlan } from "../../sharding/placement/plan.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { repairData } from "./repair-data.ts";
-import type { RepairOptions, RepairParts, RepairReport } from "./repair-data.ts";
+import type { RepairOptions, RepairDependencies, RepairReport } from "./repair-data.ts";
 
 const loss =
   "Records that are only in the logs of the cluster, and parts of transactions over shards. " +
@@ -37,7 +37,7 @@ const loss =
  */
 export async function repairNode(
   dataDir: string,
-  parts: RepairParts,
+  parts: RepairDependencies,
   { acceptLoss = false }: Pick<RepairOptions, "acceptLoss"> = {},
 ): Promise<RepairReport> {
   const reports: RepairReport[] = [{ repaired: [], lost: [loss] }];
@@ -57,7 +57,7 @@ export async function repairNode(
  * Throws if a shard is stored only on other nodes, so that it is not silently replaced by an empty
  * shard.
  */
-async function refusePartial(dataDir: string, parts: RepairParts): Promise<void> {
+async function refusePartial(dataDir: string, parts: RepairDependencies): Promise<void> {
   const read = (base: BaseTree) => ({ plan: readShardPlan(base), count: storedShardCount(base) });
   const { plan, count } = await readStore(dataDir, parts, read);
   const present = await listNonMetaShards(parts.disk, dataDir);
@@ -72,7 +72,7 @@ async function refusePartial(dataDir: string, parts: RepairParts): Promise<void>
   throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
 }
 
-async function previewLoss(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
+async function previewLoss(dataDir: string, parts: RepairDependencies): Promise<RepairReport[]> {
   const meta = await readStore(dataDir, parts, metaIn);
   const lost = [`Shard 0: ${describeLossAfter(meta.index)}`];
   for (const shard of await listNonMetaShards(parts.disk, dataDir)) {
@@ -107,7 +107,10 @@ function isUnknownToMetaShard(
   return countAllKeys(view) > 0 || decodePlacement(view.get(slotMapKey)).version > meta.map.version;
 }
 
-async function repairOtherShards(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
+async function repairOtherShards(
+  dataDir: string,
+  parts: RepairDependencies,
+): Promise<RepairReport[]> {
   const { disk, clock } = parts;
   const meta = await readStore(dataDir, parts, metaIn);
   const reports: RepairReport[] = [];
@@ -135,7 +138,7 @@ async function repairOtherShards(dataDir: string, parts: RepairParts): Promise<R
 
 async function repairShard(
   { dataDir, shard, amend }: Pick<RepairOptions, "amend"> & { dataDir: string; shard: number },
-  parts: RepairParts,
+  parts: RepairDependencies,
 ): Promise<RepairReport> {
   const path = shardDirectory(dataDir, shard);
   const { repaired, lost } = await repairData(path, parts, { acceptLoss: true, amend });
@@ -144,7 +147,7 @@ async function repairShard(
 }
 
 /** Opens the store, creating it if necessary, and returns the result of `read`. */
-async function readStore<T>(path: string, parts: RepairParts, read: (base: BaseTree) => T) {
+async function readStore<T>(path: string, parts: RepairDependencies, read: (base: BaseTree) => T) {
   const base = await parts.openStore(`${path}/store`);
   try {
     return read(base);
@@ -153,7 +156,7 @@ async function readStore<T>(path: string, parts: RepairParts, read: (base: BaseT
   }
 }
 
-async function readLocked<T>(path: string, parts: RepairParts, read: (base: BaseTree) => T) {
+async function readLocked<T>(path: string, parts: RepairDependencies, read: (base: BaseTree) => T) {
   const unlock = await parts.disk.lockDirectory(path);
   return readStore(path, parts, read).finally(unlock);
 }

@@ -1,11 +1,11 @@
 /**
  * Defines the common column types, and prints a command's result as a list or as a single outcome.
  */
-import { countText, humanDuration, timeText } from "./human-readable.ts";
-import { escapeBytes, safeJson, safeLine } from "./safe-text.ts";
+import { formatGroupedCount, humanDuration, timeText } from "./human-readable.ts";
+import { escapeBytes, toTerminalSafeJson, escapeTerminalLine } from "./safe-text.ts";
 import { Table } from "./table.ts";
 import type { Column, OutputContext } from "./table.ts";
-import { TIME_MAX } from "./parse-user-time.ts";
+import { RFC3339_TIME_MS_MAX } from "./parse-user-time.ts";
 
 type Accessor<Row, Value> = (row: Row) => Value | undefined;
 
@@ -14,7 +14,12 @@ export function textColumn<Row>(name: string, value: Accessor<Row, string>): Col
 }
 
 export function countColumn<Row>(name: string, value: Accessor<Row, number>): Column<Row> {
-  return { name, value, shown: (row) => formatOptional(value(row), countText), isRight: true };
+  return {
+    name,
+    value,
+    shown: (row) => formatOptional(value(row), formatGroupedCount),
+    isRight: true,
+  };
 }
 
 export function timeColumn<Row>(name: string, timeOf: Accessor<Row, number>): Column<Row> {
@@ -22,7 +27,9 @@ export function timeColumn<Row>(name: string, timeOf: Accessor<Row, number>): Co
     name,
     value(row) {
       const time = timeOf(row);
-      return time === undefined || time > TIME_MAX ? time : { time: new Date(time).toISOString() };
+      return time === undefined || time > RFC3339_TIME_MS_MAX
+        ? time
+        : { time: new Date(time).toISOString() };
     },
     shown: (row, zone) => formatOptional(timeOf(row), (time) => timeText(time, zone)),
   };
@@ -67,7 +74,8 @@ export interface PagedList<Row> {
 export async function printList<Row>(view: OutputContext, list: PagedList<Row>): Promise<void> {
   const table = new Table(view, list.columns, list.jsonOf);
   for await (const rows of list.pages) await table.add(rows);
-  if (table.count === 0 && view.format === "table") await view.screen.print([safeLine(list.empty)]);
+  if (table.count === 0 && view.format === "table")
+    await view.screen.print([escapeTerminalLine(list.empty)]);
 }
 
 /**
@@ -75,5 +83,7 @@ export async function printList<Row>(view: OutputContext, list: PagedList<Row>):
  * format.
  */
 export function printOutcome(view: OutputContext, answer: object, sentence: string): Promise<void> {
-  return view.screen.print([view.format === "json" ? safeJson(answer) : safeLine(sentence)]);
+  return view.screen.print([
+    view.format === "json" ? toTerminalSafeJson(answer) : escapeTerminalLine(sentence),
+  ]);
 }

@@ -5,8 +5,8 @@ import type { Command, Option } from "commander";
 import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-builtin.ts";
 import { completeFilesMarker } from "./completion-scripts.ts";
 import type { ShellProcess } from "./machine.ts";
-import { safeLine } from "./safe-text.ts";
-import { databaseNames, namespaceNames } from "./server-names.ts";
+import { escapeTerminalLine } from "./safe-text.ts";
+import { fetchDatabaseNames, fetchNamespaceNames } from "./server-names.ts";
 import { CommandContext, ShellSession } from "./session.ts";
 import { tokenFromArgument } from "./tokens.ts";
 import { findBuiltinCommand } from "./builtin-commands.ts";
@@ -34,7 +34,9 @@ export async function completeArguments(
   const found = await candidates(machine, line, begun).catch(() => []);
   if (found === undefined) return [completeFilesMarker];
   return [...new Set(found)].filter((each) => {
-    return each.startsWith(begun) && safeLine(each) === each && each !== completeFilesMarker;
+    return (
+      each.startsWith(begun) && escapeTerminalLine(each) === each && each !== completeFilesMarker
+    );
   });
 }
 
@@ -70,8 +72,8 @@ async function candidates(
     const run = new CommandContext(session, AbortSignal.timeout(COMPLETION_MS_MAX));
     return ask(run).finally(() => session.close());
   };
-  if (open?.long === "--db") return fromServer(databaseNames);
-  if (open?.long === "--namespace") return fromServer((run) => namespaceNames(run, begun));
+  if (open?.long === "--db") return fromServer(fetchDatabaseNames);
+  if (open?.long === "--namespace") return fromServer((run) => fetchNamespaceNames(run, begun));
   if (open !== undefined)
     return open.argChoices ?? (/file|dir|backup/.test(open.flags) ? undefined : []);
   if (begun.startsWith("-")) {

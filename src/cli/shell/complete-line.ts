@@ -7,14 +7,14 @@ import type { CompleterResult } from "node:readline";
 import { quoteName } from "../../influxql/quote.ts";
 import { ParsedArguments } from "./arguments.ts";
 import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-builtin.ts";
-import { safeLine } from "./safe-text.ts";
+import { escapeTerminalLine } from "./safe-text.ts";
 import {
-  columnNames,
-  commandNames,
-  databaseNames,
-  keyNames,
-  measurementNames,
-  namespaceNames,
+  fetchColumnNames,
+  fetchCommandNames,
+  fetchDatabaseNames,
+  fetchKeyNames,
+  fetchMeasurementNames,
+  fetchNamespaceNames,
   fetchParameterValues,
 } from "./server-names.ts";
 import { CommandContext } from "./session.ts";
@@ -59,7 +59,7 @@ export async function completeLine(
   const plain = begun.replace(/^"/, "");
   const found = await (isQuery ? inQuery : inCommand)(run, before, plain).catch(() => []);
   const fitting = [...new Set(found)].filter((each) => {
-    return each.replace(/^"/, "").startsWith(plain) && safeLine(each) === each;
+    return each.replace(/^"/, "").startsWith(plain) && escapeTerminalLine(each) === each;
   });
   const [only, ...more] = fitting.slice(0, CANDIDATES_MAX);
   if (only === undefined) return [[], begun];
@@ -102,7 +102,9 @@ async function firstWords(run: CommandContext, begun: string): Promise<readonly 
   // Without a prefix, omit the hundreds of Redis commands, which would bury the shell's own
   // commands.
   if (begun === "" || begun.startsWith("\\")) return own;
-  const ofServer = (await commandNames(run).catch(() => [])).filter((name) => !name.includes("|"));
+  const ofServer = (await fetchCommandNames(run).catch(() => [])).filter(
+    (name) => !name.includes("|"),
+  );
   return [...own, ...inCaseOf(begun, [...influxqlVerbs, "insert", ...ofServer])];
 }
 
@@ -111,7 +113,7 @@ async function afterShellCommand(
   name: string,
   begun: string,
 ): Promise<readonly string[]> {
-  if (name === "use") return (await databaseNames(run)).map((each) => quoteName(each));
+  if (name === "use") return (await fetchDatabaseNames(run)).map((each) => quoteName(each));
   if (name === "help") return firstWords(run, begun);
   if (name === "\\o") return outputFormats;
   if (name === "\\x" || name === "\\t") return ["on", "off"];
@@ -131,15 +133,15 @@ async function afterRedisCommand(
   begun: string,
 ): Promise<string[]> {
   if (/^namespace\s+(?:use|list|move|remove|exists)$/.test(before))
-    return namespaceNames(run, begun);
+    return fetchNamespaceNames(run, begun);
   if (/\s/.test(before)) return [];
   if (before.startsWith("event.")) {
     return (await fetchParameterValues(run, "topic", { given: new ParsedArguments(), begun })).map(
       quoteToken,
     );
   }
-  const seconds = (await commandNames(run)).filter((name) => name.startsWith(`${before}|`));
-  if (seconds.length === 0) return (await keyNames(run, begun)).map(quoteToken);
+  const seconds = (await fetchCommandNames(run)).filter((name) => name.startsWith(`${before}|`));
+  if (seconds.length === 0) return (await fetchKeyNames(run, begun)).map(quoteToken);
   return inCaseOf(
     begun,
     seconds.map((name) => name.slice(before.length + 1)),
@@ -154,12 +156,12 @@ async function inQuery(
   const last = /(\w+)\s+$/.exec(before.slice(-100))?.[1]?.toLowerCase() ?? "";
   if (followersOf(last).length > 0) return inCaseOf(begun, followersOf(last));
   const quoted = (names: readonly string[]): string[] => names.map((name) => quoteName(name));
-  if (last === "on" || last === "database") return quoted(await databaseNames(run));
+  if (last === "on" || last === "database") return quoted(await fetchDatabaseNames(run));
   if (["from", "measurement", "into"].includes(last)) {
-    return quoted(await measurementNames(run, begun));
+    return quoted(await fetchMeasurementNames(run, begun));
   }
   const [, inQuotes, bare] = /\bfrom\s+(?:"([^"]+)"|(\w+))/i.exec(before) ?? [];
-  const columns = await columnNames(run, inQuotes ?? bare).catch(() => []);
+  const columns = await fetchColumnNames(run, inQuotes ?? bare).catch(() => []);
   return [...quoted(columns), "time", ...(begun === "" ? [] : inCaseOf(begun, queryKeywords))];
 }
 

@@ -1,7 +1,7 @@
 /** Formats an error as a single line, with advice if authentication failed. */
 import { toCronosError } from "../../base/errors.ts";
 import { ServerError } from "./failures.ts";
-import { safeLine } from "./safe-text.ts";
+import { escapeTerminalLine } from "./safe-text.ts";
 
 /** The maximum length of a message, which may quote long input or stored data. */
 const CHARS_MAX = 3000;
@@ -13,7 +13,7 @@ const CHARS_MAX = 3000;
 export function failureText(error: unknown, login: string): string {
   const { message } = toCronosError(error);
   const text = message.length > CHARS_MAX ? `${message.slice(0, CHARS_MAX)}…` : message;
-  return safeLine(
+  return escapeTerminalLine(
     error instanceof ServerError && error.status === 401 ? `${text}; ${login}` : text,
   );
 }

@@ -26,25 +26,25 @@ export class ServerError extends Error {
 }
 
 /** Thrown if the input is not a built-in, Redis or InfluxQL command. */
-export class UnknownCommand extends Error {}
+export class UnknownCommandError extends Error {}
 
 /** Thrown if the user presses Ctrl-C or declines a confirmation. */
-export class Interrupted extends Error {}
+export class InterruptedError extends Error {}
 
 /**
  * Thrown if the user quits the pager or the output pipe is closed. It does not count as a failure.
  */
-export class OutputClosed extends Error {}
+export class OutputClosedError extends Error {}
 
 export function usageError(message: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", message);
 }
 
 export function exitCodeOf(error: unknown): number {
-  if (error instanceof OutputClosed) return shellExitCodes.ok;
-  if (error instanceof Interrupted) return shellExitCodes.interrupted;
+  if (error instanceof OutputClosedError) return shellExitCodes.ok;
+  if (error instanceof InterruptedError) return shellExitCodes.interrupted;
   if (error instanceof ConnectionError) return shellExitCodes.noConnection;
-  const isWrong = error instanceof UnknownCommand || isCronosError(error, "INVALID_ARGUMENT");
+  const isWrong = error instanceof UnknownCommandError || isCronosError(error, "INVALID_ARGUMENT");
   return isWrong ? shellExitCodes.wrongUse : shellExitCodes.failed;
 }
 
@@ -57,7 +57,7 @@ export function suggestionSuffix(meant: string | undefined): string {
  * A catch handler for optional data. It returns undefined for HTTP 403 and 404, and rethrows other
  * errors.
  */
-export function noneIfUnavailable(error: unknown): undefined {
+export function ignoreForbiddenOrNotFound(error: unknown): undefined {
   if (error instanceof ServerError && (error.status === 403 || error.status === 404))
     return undefined;
   throw error;

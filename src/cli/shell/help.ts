@@ -2,7 +2,7 @@
 import { nearestName } from "../../base/nearest-name.ts";
 import { suggestionSuffix, usageError } from "./failures.ts";
 import { runRedisOverHttp } from "./redis-commands.ts";
-import { safeLine } from "./safe-text.ts";
+import { escapeTerminalLine } from "./safe-text.ts";
 import type { CommandContext } from "./session.ts";
 import { influxqlVerbs, namesSharedWithRedis } from "./statement.ts";
 import { formatNameValueLines } from "./table.ts";
@@ -39,7 +39,7 @@ export async function printHelp(
     ? influxql
     : [...own, insert].find(({ usage }) => usage.toLowerCase().split(" ")[0] === lower);
   const { usage, summary } = known ?? (await commandHelp(run, lower));
-  await run.screen.print([safeLine(`${usage}  ${summary}`)]);
+  await run.screen.print([escapeTerminalLine(`${usage}  ${summary}`)]);
 }
 
 async function overview({ screen }: CommandContext, own: readonly HelpEntry[]): Promise<void> {

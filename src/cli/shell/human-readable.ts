@@ -1,6 +1,6 @@
 /** Formats numbers and times in human-readable form. */
 import { INDEFINITE_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
-import { TIME_MAX } from "./parse-user-time.ts";
+import { RFC3339_TIME_MS_MAX } from "./parse-user-time.ts";
 import type { ShellTimeZone } from "./zone.ts";
 
 const spanUnits = [
@@ -11,19 +11,19 @@ const spanUnits = [
 ] as const;
 
 /** Formats a count with grouped digits, such as "12 418". */
-export function countText(count: number): string {
+export function formatGroupedCount(count: number): string {
   return String(count).replace(/\B(?=(?:\d{3})+$)/g, " ");
 }
 
 /** Formats a count with its noun, such as "1 event" or "12 418 events". */
 export function countWithNoun(count: number, noun: string): string {
-  return `${countText(count)} ${noun}${count === 1 ? "" : "s"}`;
+  return `${formatGroupedCount(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** Formats a rate, such as "15/s" or "0.2/s". */
 export function rateText(perSecond: number): string {
   if (perSecond < 10) return `${Number(perSecond.toPrecision(2))}/s`;
-  return `${countText(Math.round(perSecond))}/s`;
+  return `${formatGroupedCount(Math.round(perSecond))}/s`;
 }
 
 /** Formats a size, such as "3.2 GB". Units are powers of 1024, as in the settings. */
@@ -51,7 +51,7 @@ export function humanDuration(ms: number): string {
  * Returns true for the placeholder due time of an event that waits for something other than the
  * clock.
  */
-export function isHeldDueTime(time: number): boolean {
+export function isPlaceholderDueTime(time: number): boolean {
   return time >= INDEFINITE_DUE_TIME;
 }
 
@@ -63,8 +63,8 @@ export function relativeTimeText(time: number, now: number): string {
 
 /** Formats a time as "16:30:52" if it is today, otherwise as "2030-01-31 16:30:52". */
 export function timeText(time: number, zone: ShellTimeZone): string {
-  if (Math.abs(time) > TIME_MAX) return String(time);
-  if (isHeldDueTime(time)) return "held";
+  if (Math.abs(time) > RFC3339_TIME_MS_MAX) return String(time);
+  if (isPlaceholderDueTime(time)) return "held";
   const [day, rest = ""] = new Date(zone.wallOf(time)).toISOString().split("T");
   const isToday = zone.midnightOf(time) === zone.midnightOf(Date.now());
   return isToday ? rest.slice(0, 8) : `${day} ${rest.slice(0, 8)}`;
@@ -72,6 +72,6 @@ export function timeText(time: number, zone: ShellTimeZone): string {
 
 /** Formats a time in absolute and relative form, such as "18:00:00 (in 2h)". */
 export function absoluteAndRelativeTime(time: number, zone: ShellTimeZone): string {
-  if (isHeldDueTime(time)) return "held";
+  if (isPlaceholderDueTime(time)) return "held";
   return `${timeText(time, zone)} (${relativeTimeText(time, Date.now())})`;
 }

@@ -5,21 +5,21 @@
 import { isError } from "../../base/any-realm.ts";
 import { unreachable } from "../../base/assert.ts";
 import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
-import { sourceBytes, gunzipIfNeeded } from "../transfer/source-bytes.ts";
-import { sourceText } from "../transfer/source-text.ts";
+import { readSourceBytes, gunzipIfNeeded } from "../transfer/source-bytes.ts";
+import { decodeSourceText } from "../transfer/source-text.ts";
 import { readScriptCommands } from "./command-buffer.ts";
 import { editText } from "./edit-text.ts";
 import {
-  OutputClosed,
+  OutputClosedError,
   ServerError,
   suggestionSuffix,
-  UnknownCommand,
+  UnknownCommandError,
   usageError,
 } from "./failures.ts";
 import { humanDuration } from "./human-readable.ts";
 import { RedisCommands } from "./redis-commands.ts";
 import { runBuiltin } from "./run-builtin.ts";
-import { commandNames } from "./server-names.ts";
+import { fetchCommandNames } from "./server-names.ts";
 import type { CommandContext, ShellSession } from "./session.ts";
 import { metaCommandNamed } from "./meta-commands.ts";
 import type { ShellControl } from "./meta-commands.ts";
@@ -63,7 +63,7 @@ export class Interpreter implements ShellControl {
     const lend: CommandRunner = (command) => session.run(command);
     if (commands === undefined) {
       await this.#runScript(
-        sourceText(gunzipIfNeeded(session.machine.stdin, "standard input")),
+        decodeSourceText(gunzipIfNeeded(session.machine.stdin, "standard input")),
         "Line",
         lend,
       );
@@ -80,7 +80,7 @@ export class Interpreter implements ShellControl {
   async runFile(run: CommandContext, file: string): Promise<void> {
     if (this.#level === LEVELS_MAX)
       throw usageError(`Scripts are nested more than ${LEVELS_MAX} levels deep`);
-    const text = sourceText(sourceBytes(file));
+    const text = decodeSourceText(readSourceBytes(file));
     this.#level++;
     try {
       await this.#runScript(text, `${file}, line`, (command) => command(run));
@@ -115,7 +115,7 @@ export class Interpreter implements ShellControl {
         await lend(async (run) => {
           await this.execute(run, text);
           // Ctrl-C ends a watch without an error, but it must also stop the enclosing script.
-          if (run.signal.aborted) throw new OutputClosed();
+          if (run.signal.aborted) throw new OutputClosedError();
         });
       } catch (error) {
         if (place !== undefined && isError(error) && error.message !== "") {
@@ -166,13 +166,13 @@ export class Interpreter implements ShellControl {
         throw error;
       const name = tokens[0]?.text ?? "";
       const hint = suggestionSuffix(await suggestCommand(run, name)) || ": help lists them";
-      throw new UnknownCommand(`Unknown command ${name}${hint}`);
+      throw new UnknownCommandError(`Unknown command ${name}${hint}`);
     }
   }
 }
 
 async function suggestCommand(run: CommandContext, name: string): Promise<string | undefined> {
-  const ofServer = await commandNames(run).catch(() => []);
+  const ofServer = await fetchCommandNames(run).catch(() => []);
   const others = [...influxqlVerbs, "insert", ...ofServer.filter((each) => !each.includes("|"))];
   const known = [
     ...builtinCommands.map((word) => word.name),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
-import { Interrupted } from "./failures.ts";
+import { InterruptedError } from "./failures.ts";
 import { Keyboard } from "./keyboard.ts";
 
 const size = { columns: 80, rows: 24 };
@@ -29,7 +29,7 @@ test("Keyboard edits, recalls, drops a line at Ctrl-C and ends at Ctrl-D", async
   };
   assert.equal(await typed("ac\x1b[Db\r"), "abc");
   assert.equal(await typed("\x1b[A\x1b[A\r"), "older");
-  await assert.rejects(typed("half\x03"), Interrupted);
+  await assert.rejects(typed("half\x03"), InterruptedError);
   await new Promise((resolve) => machine.once("interrupt", resolve).stdin.write("ahead\x03"));
   assert.deepEqual([await typed("\x04"), interrupts], [undefined, 1]);
 });

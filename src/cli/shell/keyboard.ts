@@ -11,7 +11,7 @@ import type { CompleterResult, Interface, Key } from "node:readline";
 import { PassThrough } from "node:stream";
 import { Fifo } from "../../base/fifo.ts";
 import { currentPlatform } from "../../ports/platform.ts";
-import { Interrupted } from "./failures.ts";
+import { InterruptedError } from "./failures.ts";
 import type { ShellProcess } from "./machine.ts";
 
 /**
@@ -48,7 +48,9 @@ export class Keyboard {
     this.#interrupt = interrupt;
   }
 
-  /** Reads a line. Returns undefined at the end of the input, and throws Interrupted on Ctrl-C. */
+  /**
+   * Reads a line. Returns undefined at the end of the input, and throws InterruptedError on Ctrl-C.
+   */
   async line({ prompt, history = [], complete }: LineOptions): Promise<string | undefined> {
     let completing: Promise<void> | undefined;
     const editor = createInterface({
@@ -97,7 +99,7 @@ export class Keyboard {
       try {
         for (let typed: string[] = []; ;) {
           const press = await this.#next(signal);
-          if (press === undefined || press.text === "\x04") throw new Interrupted();
+          if (press === undefined || press.text === "\x04") throw new InterruptedError();
           if (/^[\r\n]$/.test(press.text)) return typed.join("");
           if (press.key.name === "backspace") typed.pop();
           else if (press.text === "\x15") typed = [];
@@ -169,7 +171,7 @@ export class Keyboard {
     if (press.text === "\x03") {
       editor.write("", { name: "end" });
       this.#machine.stdout.write("^C\n");
-      throw new Interrupted();
+      throw new InterruptedError();
     }
     if (press.text === "\x1a") {
       this.#suspend();

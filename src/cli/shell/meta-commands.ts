@@ -7,7 +7,7 @@ import { nearestName } from "../../base/nearest-name.ts";
 import { ServerError, suggestionSuffix, usageError } from "./failures.ts";
 import { printHelp } from "./help.ts";
 import type { HelpEntry } from "./help.ts";
-import { databaseNames } from "./server-names.ts";
+import { fetchDatabaseNames } from "./server-names.ts";
 import type { CommandContext } from "./session.ts";
 import { outputFormats } from "./formats.ts";
 import { tokenize } from "./tokens.ts";
@@ -121,7 +121,7 @@ export function metaCommandNamed(name: string): MetaCommand {
 
 async function use(run: CommandContext, rest: string): Promise<void> {
   if (rest === "") throw usageError("use needs a database: SHOW DATABASES; lists them");
-  const known = [...(await databaseNames(run)), serverDatabase];
+  const known = [...(await fetchDatabaseNames(run)), serverDatabase];
   const [, first = rest, second] = /^("[^"]*"|[^."]+)(?:\.(.+))?$/.exec(rest) ?? [];
   const [database, policy] = known.includes(rest) ? [rest] : [unquoted(first), second];
   if (!known.includes(database)) {

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
 import { humanDuration, timeText } from "./human-readable.ts";
-import { TIME_MAX, parseUserDuration, parseUserTime } from "./parse-user-time.ts";
+import { RFC3339_TIME_MS_MAX, parseUserDuration, parseUserTime } from "./parse-user-time.ts";
 import { ShellTimeZone } from "./zone.ts";
 import { DAY_MS } from "../../base/calendar.ts";
 
@@ -60,7 +60,8 @@ for (const seed of seeds(1, 20)) {
         parseUserDuration(text),
       ]) {
         assert.ok(
-          value === undefined || (Number.isInteger(value) && value >= 0 && value <= TIME_MAX),
+          value === undefined ||
+            (Number.isInteger(value) && value >= 0 && value <= RFC3339_TIME_MS_MAX),
         );
       }
       assert.ok(Math.abs((parseUserDuration(humanDuration(now)) ?? 0) - now) <= 1_800_000);

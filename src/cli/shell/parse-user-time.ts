@@ -11,7 +11,7 @@ import { DAY_MS } from "../../base/calendar.ts";
 import type { ShellTimeZone } from "./zone.ts";
 
 /** The last moment of the year 9999: RFC 3339 ends there. */
-export const TIME_MAX = 253_402_300_799_999;
+export const RFC3339_TIME_MS_MAX = 253_402_300_799_999;
 const TEXT_CHARS_MAX = 100;
 const HOUR_MS = 3_600_000;
 
@@ -49,7 +49,9 @@ export function parseUserDuration(text: string): number | undefined {
     total += Number(amount) * (unitOf(name) ?? Number.NaN);
     end += whole.length;
   }
-  return end > 0 && end === plain.length && total <= TIME_MAX ? Math.round(total) : undefined;
+  return end > 0 && end === plain.length && total <= RFC3339_TIME_MS_MAX
+    ? Math.round(total)
+    : undefined;
 }
 
 /** Returns the time in Unix milliseconds, or undefined if the text is not a time. */
@@ -57,14 +59,14 @@ export function parseUserTime(text: string, setting: TimeParseOptions): number |
   if (text.length > TEXT_CHARS_MAX) return undefined;
   const given = text.trim().replaceAll(/\s+/g, " ");
   const time = relativeTime(given, setting.now) ?? calendarTime(given.toLowerCase(), setting);
-  return time !== undefined && time >= 0 && time <= TIME_MAX ? time : undefined;
+  return time !== undefined && time >= 0 && time <= RFC3339_TIME_MS_MAX ? time : undefined;
 }
 
 /**
  * Returns true if `word` continues the time or duration whose previous word is `last`. The word
  * need not be valid: "tomorrow 25:00" must be an error, not midnight followed by a payload.
  */
-export function continuesTime(last: string, word: string): boolean {
+export function isTimeContinuation(last: string, word: string): boolean {
   const before = last.toLowerCase();
   const next = word.toLowerCase();
   const isDay = nearDays.includes(before) || weekdayOf(before) >= 0 || /^\d+-\d+-\d+$/.test(before);

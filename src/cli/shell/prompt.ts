@@ -5,11 +5,16 @@
 import { CommandBuffer } from "./command-buffer.ts";
 import { completeLine } from "./complete-line.ts";
 import { ConnectionError } from "../connection-error.ts";
-import { Interrupted, OutputClosed, ServerError, UnknownCommand } from "./failures.ts";
+import {
+  InterruptedError,
+  OutputClosedError,
+  ServerError,
+  UnknownCommandError,
+} from "./failures.ts";
 import { CommandHistory, historyFile } from "./history.ts";
 import type { Interpreter } from "./interpreter.ts";
 import { runRedisOverHttp } from "./redis-commands.ts";
-import { safeLine } from "./safe-text.ts";
+import { escapeTerminalLine } from "./safe-text.ts";
 import type { CommandContext, ShellSession } from "./session.ts";
 import { classifyLine } from "./statement.ts";
 import { failureText } from "./failure-text.ts";
@@ -64,7 +69,7 @@ export class Prompt {
     await this.#logIn(run);
     const user = link.login?.user ?? "default";
     const line = `CronosDB ${version} at ${link.url.host}, user ${user}, times in ${zone.city}`;
-    await screen.print([safeLine(line)]);
+    await screen.print([escapeTerminalLine(line)]);
     screen.note("Type help to see what there is, and exit to leave");
   }
 
@@ -76,10 +81,13 @@ export class Prompt {
       } catch (error) {
         const isRefused = error instanceof ServerError && error.status === 401;
         if (!isRefused || tries === PASSWORD_TRIES_MAX) throw error;
-        if (link.login?.password) run.screen.note(safeLine(error.message), "red");
+        if (link.login?.password) run.screen.note(escapeTerminalLine(error.message), "red");
       }
       const user = link.login?.user ?? "default";
-      const password = await keyboard.secret(`Password of ${safeLine(user)}: `, run.signal);
+      const password = await keyboard.secret(
+        `Password of ${escapeTerminalLine(user)}: `,
+        run.signal,
+      );
       link.login = { user, password };
     }
   }
@@ -125,7 +133,7 @@ export class Prompt {
         if (this.#homeOf !== session.link.login) await this.#findHome(run);
       });
     } catch (error) {
-      isKnown = !(error instanceof UnknownCommand);
+      isKnown = !(error instanceof UnknownCommandError);
       throw error;
     } finally {
       history.add(command, isKnown);
@@ -134,10 +142,10 @@ export class Prompt {
 
   #reportError(error: unknown): void {
     const { screen, keyboard } = this.#session;
-    if (error instanceof OutputClosed) return;
+    if (error instanceof OutputClosedError) return;
     this.#buffer.take();
     const text = failureText(error, "log in with: AUTH user password");
-    if (text !== "") screen.note(text, error instanceof Interrupted ? "dim" : "red");
+    if (text !== "") screen.note(text, error instanceof InterruptedError ? "dim" : "red");
     // Stop at the first failure, as a script does. Commands pasted after a failed BEGIN must not
     // run outside the transaction.
     if (keyboard.discardTypeAhead()) screen.note("The remaining input was not run");
@@ -147,7 +155,9 @@ export class Prompt {
     const { namespace = this.#home, database } = this.#session;
     const { transaction } = this.#interpreter.redis;
     const place = [namespace, database].filter((part) => part).join("/");
-    const text = safeLine(transaction === undefined ? place : `${place} (${transaction})`);
+    const text = escapeTerminalLine(
+      transaction === undefined ? place : `${place} (${transaction})`,
+    );
     return `${this.#buffer.isOpen ? "...".padStart(displayWidth(text)) : text}> `;
   }
 }

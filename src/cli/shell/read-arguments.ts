@@ -11,7 +11,7 @@
  * intended.
  */
 import { isUtf8 } from "node:buffer";
-import { abbreviate, invalidField } from "../../base/invalid-argument.ts";
+import { abbreviateValue, invalidField } from "../../base/invalid-argument.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { parseSize } from "../../server/config/units.ts";
 import { ParsedArguments } from "./arguments.ts";
@@ -20,7 +20,7 @@ import { suggestionSuffix, usageError } from "./failures.ts";
 import type { ParameterName, ValueKind } from "./parameters.ts";
 import { tokenFromArgument } from "./tokens.ts";
 import type { Token } from "./tokens.ts";
-import { continuesTime, parseUserDuration, parseUserTime } from "./parse-user-time.ts";
+import { isTimeContinuation, parseUserDuration, parseUserTime } from "./parse-user-time.ts";
 import { keywordsOf, parameterOf, positionalsOf, usageOf } from "./builtin-grammar.ts";
 import type { PositionalParameter } from "./builtin-grammar.ts";
 import type { BuiltinCommand } from "./builtin-commands.ts";
@@ -213,7 +213,7 @@ export class ArgumentReader {
     for (let last = token; !last.isQuoted;) {
       const next = this.#tokens.at(-1);
       if (!hasSeveralTokens || next === undefined || next.isQuoted) break;
-      if (!continuesTime(last.text, next.text)) break;
+      if (!isTimeContinuation(last.text, next.text)) break;
       text += ` ${next.text}`;
       last = next;
       this.#tokens.pop();
@@ -232,7 +232,7 @@ export class ArgumentReader {
     });
     const { name, example } = this.#word;
     const hint = suggestionSuffix(hints[0]) || `: see help ${name}, or this example: ${example}`;
-    return usageError(`Unexpected ${abbreviate(text)} after ${name}${hint}`);
+    return usageError(`Unexpected ${abbreviateValue(text)} after ${name}${hint}`);
   }
 }
 

@@ -5,18 +5,24 @@
 import { isUtf8 } from "node:buffer";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import { csvCell } from "./csv-cell.ts";
-import { escapeBytes, safeJson, safeLine, tsvCell, escapeFormula } from "./safe-text.ts";
+import {
+  escapeBytes,
+  toTerminalSafeJson,
+  escapeTerminalLine,
+  tsvCell,
+  escapeFormula,
+} from "./safe-text.ts";
 import type { OutputFormat } from "./formats.ts";
 import { displayWidth } from "./text-width.ts";
 
 type ReplyMap = Readonly<Record<string, JsonReply>>;
 
 export function formatReplyLines(reply: JsonReply, format: OutputFormat): string[] {
-  if (format === "json") return [safeJson(reply)];
+  if (format === "json") return [toTerminalSafeJson(reply)];
   if (typeof reply === "string" && reply.includes("\n") && format !== "csv") {
     // Print multi-line text, such as the reply to INFO, line by line.
     const lines = reply.replace(/\r?\n$/, "").split(/\r?\n/);
-    return lines.map(format === "raw" ? tsvCell : safeLine);
+    return lines.map(format === "raw" ? tsvCell : escapeTerminalLine);
   }
   if (format === "table") return shownLines(reply);
   return rowsOf(reply).map((row) => rowLine(row, format));
@@ -24,7 +30,9 @@ export function formatReplyLines(reply: JsonReply, format: OutputFormat): string
 
 /** Formats a subscription message as a single line. */
 export function formatPushMessage(push: JsonReply, format: OutputFormat): string {
-  return format === "json" ? safeJson(push) : rowLine(Array.isArray(push) ? push : [push], format);
+  return format === "json"
+    ? toTerminalSafeJson(push)
+    : rowLine(Array.isArray(push) ? push : [push], format);
 }
 
 function rowLine(row: readonly JsonReply[], format: OutputFormat): string {
@@ -34,8 +42,12 @@ function rowLine(row: readonly JsonReply[], format: OutputFormat): string {
     if (typeof value !== "string" && (typeof value !== "object" || value === null)) {
       return String(value ?? "");
     }
-    const text = typeof value === "string" ? value : safeJson(value);
-    return format === "table" ? safeLine(text) : format === "csv" ? csvCell(text) : tsvCell(text);
+    const text = typeof value === "string" ? value : toTerminalSafeJson(value);
+    return format === "table"
+      ? escapeTerminalLine(text)
+      : format === "csv"
+        ? csvCell(text)
+        : tsvCell(text);
   });
   return cells.join(format === "table" ? "  " : format === "csv" ? "," : "\t");
 }
@@ -52,11 +64,13 @@ function shownLines(reply: JsonReply): string[] {
     return items.length === 0 ? ["(empty list)"] : labelled(items, " ");
   }
   if (isMap(reply)) {
-    const items = Object.entries(reply).map(([name, item]) => [safeLine(name), item] as const);
+    const items = Object.entries(reply).map(
+      ([name, item]) => [escapeTerminalLine(name), item] as const,
+    );
     return items.length === 0 ? ["(empty map)"] : labelled(items, "  ");
   }
   if (reply === null) return ["(nil)"];
-  if (typeof reply === "string") return [reply === "" ? '""' : safeLine(reply)];
+  if (typeof reply === "string") return [reply === "" ? '""' : escapeTerminalLine(reply)];
   if (typeof reply === "number")
     return [`(${Number.isInteger(reply) ? "integer" : "double"}) ${reply}`];
   return [typeof reply === "boolean" ? `(${reply})` : `"${bytesIn(reply)}"`];

@@ -2,11 +2,11 @@
  * A RESP3 connection for commands that cannot run over HTTP. Replies are converted to the same JSON
  * that the HTTP interface returns.
  */
-import { jsonReply } from "../../protocols/resp/json-reply.ts";
+import { respReplyToJson } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import type { Login } from "../http-target.ts";
 import { CONNECT_MS_MAX, ConnectionError } from "../connection-error.ts";
-import { RespLink } from "../transfer/resp-link.ts";
+import { PipelinedRespClient } from "../transfer/resp-link.ts";
 import { ServerError, usageError } from "./failures.ts";
 
 export interface RespAddress {
@@ -31,9 +31,9 @@ const jsonSessionAttributes = [
 ] as const;
 
 export class RespConnection {
-  readonly #link: RespLink;
+  readonly #link: PipelinedRespClient;
 
-  private constructor(link: RespLink) {
+  private constructor(link: PipelinedRespClient) {
     this.#link = link;
   }
 
@@ -43,10 +43,12 @@ export class RespConnection {
    */
   static async open(start: RespConnectOptions, signal: AbortSignal): Promise<RespConnection> {
     const { host, port, login, namespace } = start;
-    const link = await RespLink.open(start, { isRaw: true, signal }).catch((error: unknown) => {
-      if (!(error instanceof ConnectionError)) throw error;
-      throw new ConnectionError(`${error.message}; say where it is with --resp`);
-    });
+    const link = await PipelinedRespClient.open(start, { isRaw: true, signal }).catch(
+      (error: unknown) => {
+        if (!(error instanceof ConnectionError)) throw error;
+        throw new ConnectionError(`${error.message}; say where it is with --resp`);
+      },
+    );
     const connection = new RespConnection(link);
     const timer = setTimeout(() => link.close("no answer"), CONNECT_MS_MAX);
     try {
@@ -126,5 +128,5 @@ export class RespConnection {
 
 function replyOf(frame: Buffer): JsonReply {
   if (frame[0] === ERROR) throw new ServerError(frame.toString("utf8", 1, frame.length - 2));
-  return jsonReply(frame);
+  return respReplyToJson(frame);
 }

@@ -1,20 +1,20 @@
 /** Declares the types of the server responses that the shell reads. */
 import type { StoredScheduleBody } from "../../protocols/http/event-json.ts";
 import type { lifecycleFields, NoticeBody } from "../../protocols/http/monitor/monitor-json.ts";
-import type { Group } from "../../protocols/http/routes/group-routes.ts";
+import type { GroupSchema } from "../../protocols/http/routes/group-routes.ts";
 import type { TaskBody } from "../../protocols/http/routes/task-routes.ts";
 import type { DeadLetterErrorBody } from "../../protocols/http/routes/monitor-routes.ts";
-import type { Topic } from "../../protocols/http/routes/topic-routes.ts";
-import type { Workflow } from "../../protocols/http/routes/workflow-routes.ts";
+import type { TopicSchema } from "../../protocols/http/routes/topic-routes.ts";
+import type { WorkflowSchema } from "../../protocols/http/routes/workflow-routes.ts";
 import type { ValueOf } from "../../protocols/http/schema.ts";
 
 /** The response type of schema `S`, in which only the fields `Needed` are required. */
 type PartialResponse<S, Needed extends keyof ValueOf<S>> = Partial<ValueOf<S>> &
   Pick<ValueOf<S>, Needed>;
 
-export type TopicResponse = PartialResponse<typeof Topic, "topic" | "paused" | "pending">;
+export type TopicResponse = PartialResponse<typeof TopicSchema, "topic" | "paused" | "pending">;
 export type GroupResponse = Omit<
-  PartialResponse<typeof Group, "group" | "topic" | "paused">,
+  PartialResponse<typeof GroupSchema, "group" | "topic" | "paused">,
   "members"
 > & {
   readonly members?: readonly { readonly credits: number }[];
@@ -25,7 +25,7 @@ export type ScheduleResponse = Pick<
 > & { readonly lastRun?: { readonly outcome: string } };
 export type DeadLetterErrorResponse = Omit<ValueOf<typeof DeadLetterErrorBody>, "example">;
 export type TaskResponse = ValueOf<typeof TaskBody>;
-export type WorkflowResponse = ValueOf<typeof Workflow>;
+export type WorkflowResponse = ValueOf<typeof WorkflowSchema>;
 export type Backlog = Pick<TopicResponse, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
 
 export interface EventResponse {

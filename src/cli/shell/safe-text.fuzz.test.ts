@@ -9,7 +9,7 @@ import { rounds, seeds } from "../../../test/support/torture.ts";
 import { csvCell } from "./csv-cell.ts";
 import { outputFormats } from "./formats.ts";
 import { formatPushMessage, formatReplyLines } from "./reply-lines.ts";
-import { safeJson, safeLine, tsvCell } from "./safe-text.ts";
+import { toTerminalSafeJson, escapeTerminalLine, tsvCell } from "./safe-text.ts";
 import { truncateToWidth, displayWidth } from "./text-width.ts";
 
 const signs = [..."\x1b\x07\x9b\x7f\r\n\t\u202e\u2028=+-@＝\"', \\a1日😀", "\ud800"];
@@ -20,9 +20,9 @@ const formula = /^[\s"]*[=+@＝]|^[\s"]*-(?!\d+$)/;
 for (const seed of seeds(1, 20)) {
   test(`text is escaped in every format, seed ${seed}`, () => {
     const isHarmless = (text: string, other: string): void => {
-      for (const line of [safeLine(text), tsvCell(text), safeJson(text)])
+      for (const line of [escapeTerminalLine(text), tsvCell(text), toTerminalSafeJson(text)])
         assert.doesNotMatch(line, harmful);
-      assert.deepEqual(JSON.parse(safeJson({ [text]: [other] })), { [text]: [other] });
+      assert.deepEqual(JSON.parse(toTerminalSafeJson({ [text]: [other] })), { [text]: [other] });
       for (const cell of [tsvCell(text), csvCell(text)]) assert.doesNotMatch(cell, formula);
       for (const format of outputFormats) {
         const reply = [text, { [text]: other }];
@@ -35,7 +35,7 @@ for (const seed of seeds(1, 20)) {
             for (const cell of line.split("\t")) assert.doesNotMatch(cell, formula);
         }
       }
-      assert.ok(displayWidth(truncateToWidth(safeLine(text), 3)) <= 3);
+      assert.ok(displayWidth(truncateToWidth(escapeTerminalLine(text), 3)) <= 3);
     };
     fc.assert(fc.property(texts, texts, isHarmless), { seed, numRuns: rounds(1000, 50_000) });
   });

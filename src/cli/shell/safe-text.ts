@@ -15,17 +15,17 @@ const formula = /^[\s"]*[=+\-@＝＋－＠]/;
 const negativeNumber = /^-\d+(?:\.\d+)?$/;
 
 /** Escapes all control characters, so that the text is a single line. */
-export function safeLine(text: string): string {
+export function escapeTerminalLine(text: string): string {
   return text.replace(controls, escapeOf);
 }
 
 /** Escapes all control characters except newlines and tabs. */
-export function safeText(text: string): string {
+export function escapeTerminalText(text: string): string {
   return text.replace(controls, (char) => (char === "\n" || char === "\t" ? char : escapeOf(char)));
 }
 
 /** Serializes a value as JSON with control characters escaped. A bigint keeps all its digits. */
-export function safeJson(value: unknown): string {
+export function toTerminalSafeJson(value: unknown): string {
   return jsonOf(value).replace(controls, unicodeEscapeOf);
 }
 
@@ -34,7 +34,7 @@ export function safeJson(value: unknown): string {
  * reversible.
  */
 export function tsvCell(text: string): string {
-  return escapeFormula(safeLine(text.replaceAll("\\", "\\\\")));
+  return escapeFormula(escapeTerminalLine(text.replaceAll("\\", "\\\\")));
 }
 
 export function escapeFormula(text: string): string {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
-import { OutputClosed } from "./failures.ts";
+import { OutputClosedError } from "./failures.ts";
 import { ShellSession } from "./session.ts";
 
 const lines = Array.from({ length: 20 }, (_, n) => `line ${n}`);
@@ -16,7 +16,7 @@ test("Screen shows one page, and more when the user asks", async () => {
   assert.equal(numbers(await machine.type("\r", /stop --/)), "4");
   assert.equal(numbers(await machine.type(" ", /stop --/)), "5,6,7,8");
   machine.stdin.write("q");
-  await assert.rejects(printing, OutputClosed);
+  await assert.rejects(printing, OutputClosedError);
   session.close();
   assert.equal(machine.isRaw, false);
 });

@@ -3,10 +3,10 @@
  * notes and errors to standard error. Colours, paging and questions are used only on a terminal.
  */
 import { once } from "node:events";
-import { OutputClosed } from "./failures.ts";
+import { OutputClosedError } from "./failures.ts";
 import type { Keyboard } from "./keyboard.ts";
 import type { TerminalOutput, ShellProcess } from "./machine.ts";
-import { safeLine, safeText } from "./safe-text.ts";
+import { escapeTerminalLine, escapeTerminalText } from "./safe-text.ts";
 import { truncateToWidth, displayWidth } from "./text-width.ts";
 
 const styles = { bold: 1, dim: 2, red: 31 } as const;
@@ -62,14 +62,14 @@ export class Screen {
   }
 
   /**
-   * Prints lines, waiting for the pager and for backpressure. Throws OutputClosed or the signal's
-   * abort reason.
+   * Prints lines, waiting for the pager and for backpressure. Throws OutputClosedError or the
+   * signal's abort reason.
    */
   async print(lines: readonly string[], style?: TextStyle): Promise<void> {
     const { stdout } = this.#machine;
     this.progress(undefined);
     let text = "";
-    for (const line of lines.flatMap((each) => safeText(each).split("\n"))) {
+    for (const line of lines.flatMap((each) => escapeTerminalText(each).split("\n"))) {
       if (this.#rowsLeft !== Infinity) {
         const rows = Math.max(1, Math.ceil(displayWidth(line) / this.columns));
         if (this.#rowsLeft < Math.min(rows, this.rows - 1)) {
@@ -88,7 +88,7 @@ export class Screen {
   note(text: string, style: TextStyle = "dim"): void {
     const { stderr } = this.#machine;
     this.progress(undefined);
-    stderr.write(`${this.#styled(stderr, safeText(text), style)}\n`);
+    stderr.write(`${this.#styled(stderr, escapeTerminalText(text), style)}\n`);
   }
 
   /** Writes a note only if the session is interactive. */
@@ -102,14 +102,14 @@ export class Screen {
     if (stdout.isTTY !== true || stderr.isTTY !== true) return;
     if (text === undefined && !this.#hasProgress) return;
     this.#hasProgress = text !== undefined;
-    stderr.write(eraseLine + truncateToWidth(safeLine(text ?? ""), this.columns - 1));
+    stderr.write(eraseLine + truncateToWidth(escapeTerminalLine(text ?? ""), this.columns - 1));
   }
 
   /** Redraws the terminal's alternate screen, which stays active until the command ends. */
   paint(lines: readonly (readonly [text: string, style?: TextStyle])[]): void {
     const { stdout } = this.#machine;
     const shown = lines.slice(0, this.rows).map(([text, style]) => {
-      return `\x1b[K${this.#styled(stdout, truncateToWidth(safeLine(text), this.columns - 1), style)}`;
+      return `\x1b[K${this.#styled(stdout, truncateToWidth(escapeTerminalLine(text), this.columns - 1), style)}`;
     });
     const enter = this.#isFullScreen ? "" : "\x1b[?1049h\x1b[?25l";
     this.#isFullScreen = true;
@@ -134,7 +134,7 @@ export class Screen {
     stdout.write(this.#styled(stdout, truncateToWidth(more, this.columns - 1), "dim"));
     try {
       const key = await this.#keyboard.key(this.#signal);
-      if (key === undefined || key === "q" || key === "escape") throw new OutputClosed();
+      if (key === undefined || key === "q" || key === "escape") throw new OutputClosedError();
       const isLine = ["return", "enter", "down", "j"].includes(key);
       this.#rowsLeft = key === "a" ? Infinity : Math.max(rows, isLine ? 1 : this.rows - 1);
     } finally {

@@ -6,7 +6,7 @@
 import type { StatementResponse, SeriesResponse } from "./responses.ts";
 import { tagsText } from "./columns.ts";
 import { timeText } from "./human-readable.ts";
-import { safeLine } from "./safe-text.ts";
+import { escapeTerminalLine } from "./safe-text.ts";
 import { Table } from "./table.ts";
 import type { Column, OutputContext } from "./table.ts";
 import type { ShellTimeZone } from "./zone.ts";
@@ -39,7 +39,7 @@ export class SeriesTables {
     series = [],
     messages = [],
   }: StatementResponse): Promise<void> {
-    for (const { text } of messages) this.#view.screen.note(safeLine(text));
+    for (const { text } of messages) this.#view.screen.note(escapeTerminalLine(text));
     for (const each of series) await this.#addSeries(each, statement);
   }
 
@@ -52,7 +52,10 @@ export class SeriesTables {
     const shape = JSON.stringify([names, this.#hasHeadings && [statement, name, tags]]);
     if (this.#table === undefined || shape !== this.#shape) {
       if (this.#hasHeadings) {
-        const lines = [...(this.isEmpty ? [] : [""]), ...(heading ? [safeLine(heading)] : [])];
+        const lines = [
+          ...(this.isEmpty ? [] : [""]),
+          ...(heading ? [escapeTerminalLine(heading)] : []),
+        ];
         await this.#view.screen.print(lines, "dim");
       }
       const keys = distinct(names);

@@ -59,12 +59,12 @@ export async function fetchParameterValues(
 /**
  * Returns the server's Redis command names in lower case. Subcommands have the form "client|list".
  */
-export function commandNames(run: CommandContext): Promise<string[]> {
+export function fetchCommandNames(run: CommandContext): Promise<string[]> {
   return namesFromCommand(run, ["COMMAND", "LIST"]);
 }
 
 /** Returns the namespaces at the level of the partly typed path `begun`. */
-export async function namespaceNames(run: CommandContext, begun: string): Promise<string[]> {
+export async function fetchNamespaceNames(run: CommandContext, begun: string): Promise<string[]> {
   const parent = begun.slice(0, begun.lastIndexOf(".") + 1);
   const names = await namesFromCommand(run, [
     "NAMESPACE",
@@ -74,7 +74,7 @@ export async function namespaceNames(run: CommandContext, begun: string): Promis
   return names.map((name) => parent + name);
 }
 
-export async function keyNames(run: CommandContext, begun: string): Promise<string[]> {
+export async function fetchKeyNames(run: CommandContext, begun: string): Promise<string[]> {
   const pattern = `${begun.replaceAll(/[*?[\]\\]/g, "\\$&")}*`;
   const reply = await runRedisOverHttp(run, [
     "SCAN",
@@ -87,11 +87,11 @@ export async function keyNames(run: CommandContext, begun: string): Promise<stri
   return textsIn(Array.isArray(reply) ? reply[1] : []);
 }
 
-export function databaseNames(run: CommandContext): Promise<string[]> {
+export function fetchDatabaseNames(run: CommandContext): Promise<string[]> {
   return namesFromQuery(run, "SHOW DATABASES");
 }
 
-export function measurementNames(run: CommandContext, begun: string): Promise<string[]> {
+export function fetchMeasurementNames(run: CommandContext, begun: string): Promise<string[]> {
   const pattern = begun.replaceAll(/[^\p{L}\p{N}_ ]/gu, ".");
   return namesFromQuery(
     run,
@@ -100,7 +100,7 @@ export function measurementNames(run: CommandContext, begun: string): Promise<st
 }
 
 /** Returns the field and tag keys of `measurement`, or of any measurement if it is undefined. */
-export function columnNames(
+export function fetchColumnNames(
   run: CommandContext,
   measurement: string | undefined,
 ): Promise<string[]> {
@@ -114,8 +114,8 @@ async function subjectNames(
   begun: string,
 ): Promise<string[]> {
   if (kind === "user") return namesFromCommand(run, ["ACL", "USERS"]);
-  if (kind === "namespace") return namespaceNames(run, begun);
-  return kind === "database" ? databaseNames(run) : [];
+  if (kind === "namespace") return fetchNamespaceNames(run, begun);
+  return kind === "database" ? fetchDatabaseNames(run) : [];
 }
 
 async function namesFromQuery(run: CommandContext, query: string): Promise<string[]> {

@@ -8,14 +8,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { decodeUserText } from "../../base/plain-text.ts";
 import { resolveLogin } from "../http-target.ts";
-import { Interrupted, OutputClosed, ServerError, usageError } from "./failures.ts";
+import { InterruptedError, OutputClosedError, ServerError, usageError } from "./failures.ts";
 import type { OutputFormat } from "./formats.ts";
 import { ShellHttpClient } from "./shell-http-client.ts";
 import type { QueryParameters } from "../http-client.ts";
 import type { ShellRequest } from "./shell-http-client.ts";
 import { Keyboard } from "./keyboard.ts";
 import type { ShellProcess } from "./machine.ts";
-import { safeLine } from "./safe-text.ts";
+import { escapeTerminalLine } from "./safe-text.ts";
 import { Screen } from "./screen.ts";
 import type { OutputContext } from "./table.ts";
 import { ShellTimeZone } from "./zone.ts";
@@ -83,7 +83,7 @@ export class ShellSession {
    */
   async run<Result>(command: (run: CommandContext) => Promise<Result>): Promise<Result> {
     const running = new AbortController();
-    const closed = (): void => running.abort(new OutputClosed());
+    const closed = (): void => running.abort(new OutputClosedError());
     // Lift the listener limit, because every request that waits for a socket listens to the signal.
     setMaxListeners(0, running.signal);
     this.#running = running;
@@ -95,7 +95,7 @@ export class ShellSession {
     } catch (error) {
       // After an abort, report its reason instead of the error that the interrupted operation
       // threw.
-      throw running.signal.aborted && !(error instanceof OutputClosed)
+      throw running.signal.aborted && !(error instanceof OutputClosedError)
         ? running.signal.reason
         : error;
     } finally {
@@ -104,7 +104,7 @@ export class ShellSession {
       this.machine.stdout.off("error", closed);
       this.#running = undefined;
       // Close any responses that were not read completely.
-      running.abort(new OutputClosed());
+      running.abort(new OutputClosedError());
     }
   }
 
@@ -113,7 +113,7 @@ export class ShellSession {
     this.link.close();
   }
 
-  readonly #interrupt = (): void => this.#running?.abort(new Interrupted());
+  readonly #interrupt = (): void => this.#running?.abort(new InterruptedError());
 }
 
 /** The flags with which a single command overrides the session's settings. */
@@ -190,8 +190,10 @@ export class CommandContext implements OutputContext {
     if (!this.screen.isInteractive)
       throw usageError(`${sentence} Nothing was done: add --yes to run it`);
     this.screen.progress(undefined);
-    const answer = await this.session.keyboard.answer(`${safeLine(sentence)} Continue? [y/N] `);
-    if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new Interrupted("Nothing was done");
+    const answer = await this.session.keyboard.answer(
+      `${escapeTerminalLine(sentence)} Continue? [y/N] `,
+    );
+    if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new InterruptedError("Nothing was done");
   }
 }
 

@@ -5,7 +5,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { csvCell } from "./csv-cell.ts";
 import type { OutputFormat } from "./formats.ts";
-import { safeJson, safeLine, tsvCell } from "./safe-text.ts";
+import { toTerminalSafeJson, escapeTerminalLine, tsvCell } from "./safe-text.ts";
 import type { Screen } from "./screen.ts";
 import { truncateToWidth, displayWidth } from "./text-width.ts";
 import type { ShellTimeZone } from "./zone.ts";
@@ -57,7 +57,7 @@ export class Table<Row> {
     this.#columns = columns.filter(({ value }) => isForPeople || value !== undefined);
     this.#jsonOf = jsonOf;
     this.#widths = this.#columns.map(({ name, widthMin = 0 }) => {
-      return Math.max(displayWidth(safeLine(name)), widthMin);
+      return Math.max(displayWidth(escapeTerminalLine(name)), widthMin);
     });
   }
 
@@ -80,7 +80,7 @@ export class Table<Row> {
 
   /** Formats rows as aligned lines. It updates the column widths, so call header() afterwards. */
   aligned(rows: readonly Row[]): string[] {
-    const cells = rows.map((row) => this.#shown(row).map(safeLine));
+    const cells = rows.map((row) => this.#shown(row).map(escapeTerminalLine));
     this.#widths = this.#widths.map((width, at) => {
       return cells.reduce((widest, row) => Math.max(widest, displayWidth(row[at] ?? "")), width);
     });
@@ -89,7 +89,7 @@ export class Table<Row> {
   }
 
   header(): string {
-    const names = this.#columns.map(({ name }) => safeLine(name));
+    const names = this.#columns.map(({ name }) => escapeTerminalLine(name));
     return this.#line(names, fitWidths(this.#widths, this.#view.screen.columns));
   }
 
@@ -100,7 +100,7 @@ export class Table<Row> {
     };
     switch (format) {
       case "json":
-        return rows.map((row) => safeJson(this.#jsonOf(row)));
+        return rows.map((row) => toTerminalSafeJson(this.#jsonOf(row)));
       case "csv":
         return rows.map((row) => values(row, csvCell).join(","));
       case "raw":
@@ -141,11 +141,14 @@ export class Table<Row> {
  * mistaken for pairs.
  */
 export function formatNameValueLines(pairs: readonly (readonly [string, string])[]): string[] {
-  const width = pairs.reduce((widest, [name]) => Math.max(widest, displayWidth(safeLine(name))), 0);
+  const width = pairs.reduce(
+    (widest, [name]) => Math.max(widest, displayWidth(escapeTerminalLine(name))),
+    0,
+  );
   return pairs.flatMap(([name, value]) => {
     return value.split(/\r?\n/).map((line, at) => {
-      const head = at === 0 ? safeLine(name) : "";
-      return `${head}${" ".repeat(width - displayWidth(head))}  ${safeLine(line)}`.trimEnd();
+      const head = at === 0 ? escapeTerminalLine(name) : "";
+      return `${head}${" ".repeat(width - displayWidth(head))}  ${escapeTerminalLine(line)}`.trimEnd();
     });
   });
 }

@@ -7,13 +7,13 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { appendOnlyFileError } from "./rdb-bytes.ts";
 import { readRdb } from "./read-rdb.ts";
-import { sourceBytes } from "./source-bytes.ts";
+import { readSourceBytes } from "./source-bytes.ts";
 
 /**
  * Returns the path of the dump to read. Throws INVALID_ARGUMENT if the source includes logged
  * commands.
  */
-export async function checkedRdbPath(source: string): Promise<string> {
+export async function resolveRdbPath(source: string): Promise<string> {
   const found = source === "-" ? undefined : await stat(source).catch(() => undefined);
   if (found?.isDirectory() === true) {
     const names = await readdir(source);
@@ -31,14 +31,14 @@ export async function checkedRdbPath(source: string): Promise<string> {
   if (await isPreamble(source)) {
     // Scan the whole file, which throws if commands follow the dump. One next() call does this,
     // because no key is in database -1.
-    const keys = readRdb(sourceBytes(source), { wanted: -1, onOther: () => {} });
+    const keys = readRdb(readSourceBytes(source), { wanted: -1, onOther: () => {} });
     await keys[Symbol.asyncIterator]().next();
   }
   return source;
 }
 
 async function isPreamble(file: string): Promise<boolean> {
-  for await (const part of sourceBytes(file)) {
+  for await (const part of readSourceBytes(file)) {
     return /aof-(?:preamble|base)\xc0[^\0]/.test(part.toString("latin1", 0, 512));
   }
   return false;

@@ -9,17 +9,17 @@ import { parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { noteUncheckedRules } from "./unchecked-limits.ts";
 
-export function bucketPath(bucket: string): string {
+export function bucketApiPath(bucket: string): string {
   return `/api/v1/buckets/${encodeURIComponent(bucket)}`;
 }
 
 /** Returns the bucket's rules, or undefined if it does not exist or the user may not read it. */
-export async function bucketRules(
+export async function fetchBucketRules(
   link: TransferHttpClient,
   { bucket, namespace }: { readonly bucket: string; readonly namespace?: string | undefined },
   tally: TransferTally,
 ): Promise<DocumentRules | undefined> {
-  const path = bucketPath(bucket);
+  const path = bucketApiPath(bucket);
   const query = { namespace };
   const answer = await link.request(path, { query });
   const text = await answer.text();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readJobStates } from "./bullmq-job-state.ts";
-import type { RespLink } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
 
 test("readJobStates() reads all pages of the results and errors of children", async () => {
   const pages: Readonly<Record<string, readonly [string, readonly string[]]>> = {
@@ -9,7 +9,7 @@ test("readJobStates() reads all pages of the results and errors of children", as
     "HSCAN p:processed 7": ["0", ["c:1", "", "c:2", "[1]"]],
     "HSCAN p:failed 0": ["0", ["c:3", 'no "x"']],
   };
-  const link: Pick<RespLink, "run" | "request"> = {
+  const link: Pick<PipelinedRespClient, "run" | "request"> = {
     run: async () => [2, 0, 0, 1],
     request: async (command) => {
       const [cursor = "", texts = []] = pages[command.join(" ")] ?? [];
@@ -18,6 +18,6 @@ test("readJobStates() reads all pages of the results and errors of children", as
   };
   const childrenValues = '{"c:1":null,"c:2":[1]}';
   const meta = { childrenValues, childrenFailures: '{"c:3":"no \\"x\\""}' };
-  const states = await readJobStates(link as RespLink, ["p", "logged"]);
+  const states = await readJobStates(link as PipelinedRespClient, ["p", "logged"]);
   assert.deepEqual(states, [{ hasLogs: false, meta }, { hasLogs: true }]);
 });

@@ -5,7 +5,7 @@
 import { META_BYTES_MAX, PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
 import { pluralize } from "./pluralize.ts";
 import { RespError } from "../reply-reader.ts";
-import type { RespLink } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
 
 /** The summary line for each kind of loss. JOBS is replaced by text such as "2 jobs of mails". */
 const lossTexts = {
@@ -49,7 +49,10 @@ export interface JobState {
 }
 
 /** Returns the state of each job. `jobs` are the Redis keys of the job hashes. */
-export async function readJobStates(from: RespLink, jobs: readonly string[]): Promise<JobState[]> {
+export async function readJobStates(
+  from: PipelinedRespClient,
+  jobs: readonly string[],
+): Promise<JobState[]> {
   const replies = await from.run(
     jobs.flatMap((key) => [
       ["EXISTS", `${key}:processed`, `${key}:failed`],
@@ -65,7 +68,10 @@ export async function readJobStates(from: RespLink, jobs: readonly string[]): Pr
   return states;
 }
 
-async function childrenOf(from: RespLink, job: string): Promise<Omit<JobState, "hasLogs">> {
+async function childrenOf(
+  from: PipelinedRespClient,
+  job: string,
+): Promise<Omit<JobState, "hasLogs">> {
   const meta: Record<string, string> = {};
   let bytes = 0;
   for (const [name, end] of [

@@ -6,7 +6,7 @@
  */
 import { DELAYED_SCORES_PER_MS } from "./import-bullmq.ts";
 import { RespError } from "../reply-reader.ts";
-import type { RespCommand, RespLink } from "./resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
 
 /**
  * Adds a job, or a scheduler with its next job, unless it already exists. Jobs that are due in the
@@ -69,17 +69,17 @@ export type AddJobResult = boolean | string;
 export class BullmqQueue {
   /** The options `attempts` and `backoff` of the jobs that are added. */
   retries: object = {};
-  readonly #link: RespLink;
+  readonly #link: PipelinedRespClient;
   readonly #keys: string;
   readonly #script: string;
 
-  private constructor(link: RespLink, keys: string, script: string) {
+  private constructor(link: PipelinedRespClient, keys: string, script: string) {
     this.#link = link;
     this.#keys = keys;
     this.#script = script;
   }
 
-  static async open(link: RespLink, prefix: string, name: string): Promise<BullmqQueue> {
+  static async open(link: PipelinedRespClient, prefix: string, name: string): Promise<BullmqQueue> {
     const script = String(await link.request(["SCRIPT", "LOAD", addScript]));
     return new BullmqQueue(link, `${prefix}:${name}:`, script);
   }

@@ -9,7 +9,7 @@ import { DAY_MS, daysInMonth, dateToEpochDays } from "../../base/calendar.ts";
 import { localTimeToInstant } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate } from "../../bson/types.ts";
-import type { Conversion } from "./conversions.ts";
+import type { ConversionKind } from "./conversions.ts";
 
 export type DayOrder = "dmy" | "mdy";
 
@@ -40,7 +40,7 @@ export interface DateParseOptions {
 
 export interface CellDate extends Instant {
   /** The guesses and conversions that parsing needed, for the import's summary. */
-  readonly conversions: readonly Conversion[];
+  readonly conversions: readonly ConversionKind[];
   /** Whether the text names its zone. */
   readonly hasZone: boolean;
 }

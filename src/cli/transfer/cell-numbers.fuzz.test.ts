@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
-import { numberValue, parseCellNumber } from "./cell-numbers.ts";
+import { cellNumberToBson, parseCellNumber } from "./cell-numbers.ts";
 
 test("parseCellNumber() reads what Intl prints for an amount", () => {
   const marks = { en: ".", de: ",", fr: ",", "de-CH": "." } as const;
@@ -15,11 +15,11 @@ test("parseCellNumber() reads what Intl prints for an amount", () => {
   }
 });
 
-test("numberValue() of any number that is read is finite", () => {
+test("cellNumberToBson() of any number that is read is finite", () => {
   const texts = fc.string({ unit: fc.constantFrom(..."019.,e- ", "999"), maxLength: 8 });
   const property = fc.property(texts, (text) => {
     const number = parseCellNumber(text, ".");
-    const value = number === undefined ? 0 : numberValue(number);
+    const value = number === undefined ? 0 : cellNumberToBson(number);
     return typeof value !== "number" || Number.isFinite(value);
   });
   fc.assert(property, { seed: testSeed, numRuns: rounds(2000, 100_000) });

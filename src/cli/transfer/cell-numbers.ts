@@ -77,7 +77,7 @@ export function hasTrailingZeros({ fraction, hasExponent }: ParsedCellNumber): b
 }
 
 /** Converts the number to an integer or a float, or to a decimal if a float would lose digits. */
-export function numberValue(number: ParsedCellNumber): BsonValue {
+export function cellNumberToBson(number: ParsedCellNumber): BsonValue {
   const { digits } = number;
   if (isInteger(number)) return parseJsonNumber(digits);
   if (!fitsFloat(digits)) return parseDecimal(digits) ?? Number(digits);

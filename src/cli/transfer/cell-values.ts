@@ -8,7 +8,7 @@ import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { NanosecondDate, readDate } from "./cell-dates.ts";
 import type { DateParseOptions } from "./cell-dates.ts";
-import { numberValue, parseCellNumber } from "./cell-numbers.ts";
+import { cellNumberToBson, parseCellNumber } from "./cell-numbers.ts";
 
 export interface CellParseOptions extends DateParseOptions {
   readonly decimal?: "." | "," | undefined;
@@ -46,7 +46,7 @@ export function readCell(text: string, form: CellParseOptions = {}): ParsedCell 
     return { kind: "unclear", hint: "say --decimal . or --decimal ," };
   }
   const number = parseCellNumber(text, form.decimal ?? ".");
-  if (number !== undefined) return { value: numberValue(number) };
+  if (number !== undefined) return { value: cellNumberToBson(number) };
   const date = readDate(text, form);
   if (date === undefined) return undefined;
   if (date !== "order") return { value: new NanosecondDate(date) };

@@ -42,7 +42,7 @@ export interface ImportRun {
   readonly given: ServerConnectionOptions & { readonly resume?: boolean };
 }
 
-export interface CheckpointParts {
+export interface CheckpointDependencies {
   readonly directory: string;
   readonly now: () => number;
 }
@@ -62,7 +62,7 @@ export class CheckpointFile implements Checkpoint {
   #savedAt: number;
 
   /** An existing checkpoint is used only with `--resume`. */
-  constructor(run: ImportRun, { directory, now }: CheckpointParts) {
+  constructor(run: ImportRun, { directory, now }: CheckpointDependencies) {
     this.#path = join(directory, `${digestOf(run)}.json`);
     this.#now = now;
     this.#savedAt = now();

@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { createQueries } from "./continuous-queries.ts";
+import { createContinuousQueries } from "./continuous-queries.ts";
 
-test("createQueries() predicts that a query with a syntax error is refused", async () => {
+test("createContinuousQueries() predicts that a query with a syntax error is refused", async () => {
   const select = "SELECT max(v) INTO o FROM m GROUP BY time(1h)";
   const valid = { text: `CREATE CONTINUOUS QUERY q ON d BEGIN ${select} END`, place: "A" };
   const queries = [valid, { text: "CREATE CONTINUOUS QUERY r ON d BEGIN END", place: "B" }];
   const summary = await runAndSummarize(async (tally) => {
-    const created = await createQueries({ link: undefined, isDryRun: true }, queries, tally);
+    const created = await createContinuousQueries(
+      { link: undefined, isDryRun: true },
+      queries,
+      tally,
+    );
     assert.deepEqual(created, [valid]);
   });
   assert.match(summary, /1 refused\nB: /);

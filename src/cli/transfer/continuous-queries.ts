@@ -13,7 +13,7 @@ export interface ContinuousQuery {
   readonly place: string;
 }
 
-export async function continuousQueries(link: TransferHttpClient): Promise<ContinuousQuery[]> {
+export async function fetchContinuousQueries(link: TransferHttpClient): Promise<ContinuousQuery[]> {
   const tables = await runInfluxQuery(link, "SHOW CONTINUOUS QUERIES");
   return tables.flatMap(({ name: database = "", values = [] }) => {
     return values.map(([name, text]) => {
@@ -34,12 +34,13 @@ type WantedQuery = Omit<ContinuousQuery, "database">;
  * Creates the missing queries and returns them. A query is rejected if it is invalid or differs
  * from the target's query of the same name.
  */
-export async function createQueries(
+export async function createContinuousQueries(
   { link, isDryRun }: QueryTarget,
   queries: readonly WantedQuery[],
   tally: TransferTally,
 ): Promise<WantedQuery[]> {
-  const stored = link === undefined || queries.length === 0 ? [] : await continuousQueries(link);
+  const stored =
+    link === undefined || queries.length === 0 ? [] : await fetchContinuousQueries(link);
   const known = new Map(stored.map(({ place, text }) => [place, text]));
   const created: WantedQuery[] = [];
   for (const { text, place } of queries) {

@@ -40,20 +40,24 @@ const conversionTexts = {
   replacedId: "left out, because --id names another column",
 } as const;
 
-export type Conversion = keyof typeof conversionTexts;
+export type ConversionKind = keyof typeof conversionTexts;
 
 /** Records that `value` in `column` was converted. */
-export type CountConversion = (column: string, conversion: Conversion, value: string) => void;
+export type ConversionCallback = (
+  column: string,
+  conversion: ConversionKind,
+  value: string,
+) => void;
 
 /** A no-op counter for the passes that only examine the input. */
-export const ignoreConversion: CountConversion = () => {};
+export const ignoreConversion: ConversionCallback = () => {};
 
 export class ConversionCounter {
-  readonly #columns = new Map<string, Map<Conversion, { count: number; example: string }>>();
+  readonly #columns = new Map<string, Map<ConversionKind, { count: number; example: string }>>();
   #listed = 0;
   #others = 0;
 
-  readonly count: CountConversion = (column, conversion, value) => {
+  readonly count: ConversionCallback = (column, conversion, value) => {
     const counts = this.#columns.get(column);
     const known = counts?.get(conversion);
     if (known !== undefined) known.count++;

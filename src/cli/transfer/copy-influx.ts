@@ -5,7 +5,7 @@
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import { CHECKPOINT_END } from "./checkpoint.ts";
-import { continuousQueries, createQueries } from "./continuous-queries.ts";
+import { fetchContinuousQueries, createContinuousQueries } from "./continuous-queries.ts";
 import { LinePointParser } from "./line-points.ts";
 import { PipelinedSender } from "./pipelined-sender.ts";
 import { PointSink } from "./point-sink.ts";
@@ -13,15 +13,15 @@ import { readPointsByTime } from "./read-points.ts";
 import type { MeasurementInPolicy } from "./read-points.ts";
 import {
   runInfluxQuery,
-  chosenDatabases,
-  databaseStatement,
+  resolveDatabaseNames,
+  createDatabaseStatement,
   policyStatement,
   quotedName,
   queryRows,
 } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { incompletePredictionNote, WriteRules } from "./write-rules.ts";
+import { incompletePredictionNote, PointWritePredictor } from "./write-rules.ts";
 
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 
@@ -36,7 +36,7 @@ export interface InfluxCopyOptions {
 }
 
 interface PlannedCopy extends InfluxCopyOptions {
-  readonly rules: WriteRules;
+  readonly rules: PointWritePredictor;
 }
 
 /** Copies the databases and returns their names. */
@@ -45,8 +45,8 @@ export async function copyInflux(
   tally: TransferTally,
 ): Promise<string[]> {
   const { from, to, database, isDryRun, isAbsent = false } = given;
-  const copy = { ...given, rules: new WriteRules(to, { isEmpty: isAbsent }) };
-  const names = await chosenDatabases(from, database);
+  const copy = { ...given, rules: new PointWritePredictor(to, { isEmpty: isAbsent }) };
+  const names = await resolveDatabaseNames(from, database);
   for (const name of names) {
     const policies = await copyPolicies(copy, name, tally);
     const measurements = await queryRows(from, `SHOW MEASUREMENTS ON ${quotedName(name)}`);
@@ -58,9 +58,11 @@ export async function copyInflux(
     }
   }
   if (isDryRun && !copy.rules.isComplete) tally.note(incompletePredictionNote);
-  const queries = (await continuousQueries(from)).filter((each) => names.includes(each.database));
+  const queries = (await fetchContinuousQueries(from)).filter((each) =>
+    names.includes(each.database),
+  );
   const target = { link: isAbsent ? undefined : to, isDryRun };
-  for (const { place } of await createQueries(target, queries, tally)) tally.note(place);
+  for (const { place } of await createContinuousQueries(target, queries, tally)) tally.note(place);
   return names;
 }
 
@@ -150,7 +152,7 @@ async function copyPolicies(
 ): Promise<string[]> {
   const policies = await queryRows(from, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
   const wanted = policies.map((policy) => policyStatement("CREATE", database, policy));
-  const statements = parseQuery([databaseStatement(database, policies), ...wanted].join(";"));
+  const statements = parseQuery([createDatabaseStatement(database, policies), ...wanted].join(";"));
   for (const statement of statements) {
     for (const each of (await rules.define(statement, tally)) ?? []) {
       if (!isDryRun) await runInfluxQuery(to, printStatement(each));

@@ -4,7 +4,7 @@ import { Double } from "../../bson/types.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";
 import type { ColumnOptions } from "./column-types.ts";
-import { cellValue } from "./csv-columns.ts";
+import { convertCell } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 
 /** Builds a column from the cells and converts the last cell. */
@@ -14,10 +14,10 @@ function last(cells: readonly string[], type?: ColumnType, given: ColumnOptions 
   for (const [at, cell] of cells.entries()) profile.add(cell, at + 2);
   const [column] = inferCsvColumns(["c"], [profile], { delimiter: ";", types, ...given });
   assert.ok(column);
-  return cellValue(cells.at(-1) ?? "", column, () => {});
+  return convertCell(cells.at(-1) ?? "", column, () => {});
 }
 
-test("cellValue() converts a cell according to the rest of its column", () => {
+test("convertCell() converts a cell according to the rest of its column", () => {
   assert.equal(last(["1,5", "1.234"]), 1234);
   assert.equal(last(["1.5", "1.234"]), 1.234);
   assert.equal(last(["A1", "B2", "7"]), "7");
@@ -30,7 +30,7 @@ test("cellValue() converts a cell according to the rest of its column", () => {
   assert.equal(last(["1.234"]), "1.234");
 });
 
-test("cellValue() converts to the declared type", () => {
+test("convertCell() converts to the declared type", () => {
   assert.equal(last(["5"], "text"), "5");
   assert.deepEqual(last(["5"], "float"), new Double(5));
   assert.equal(last(["1.234"], "integer", { decimal: "," }), 1234);

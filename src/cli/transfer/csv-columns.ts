@@ -10,7 +10,7 @@ import {
   fitsFloat,
   hasTrailingZeros,
   needsUint64,
-  numberValue,
+  cellNumberToBson,
   shortIntegerPattern,
   parseCellNumber,
 } from "./cell-numbers.ts";
@@ -18,7 +18,7 @@ import type { ParsedCellNumber } from "./cell-numbers.ts";
 import { ambiguousNumberPattern, readCell, readLiteral } from "./cell-values.ts";
 import type { CellParseOptions } from "./cell-values.ts";
 import { cellForMessage } from "./conversions.ts";
-import type { CountConversion } from "./conversions.ts";
+import type { ConversionCallback } from "./conversions.ts";
 
 /** The types that --types accepts. A `tag` column is read as text. */
 export const columnTypes = [
@@ -56,10 +56,10 @@ export interface CsvColumn {
  * Converts a non-empty cell. Returns undefined for a missing value, and throws INVALID_ARGUMENT if
  * the cell does not fit the type.
  */
-export function cellValue(
+export function convertCell(
   cell: string,
   column: CsvColumn,
-  count: CountConversion,
+  count: ConversionCallback,
 ): BsonValue | undefined {
   const { name, type } = column;
   if (type === "text" || type === "tag") return cell;
@@ -86,19 +86,23 @@ export function cellValue(
   return undefined;
 }
 
-function anyValue(cell: string, column: CsvColumn, count: CountConversion): BsonValue | undefined {
+function anyValue(
+  cell: string,
+  column: CsvColumn,
+  count: ConversionCallback,
+): BsonValue | undefined {
   const { form, type } = column;
   if (type === "values" && cell.length < 10 && shortIntegerPattern.test(cell)) return Number(cell);
   const number = parseCellNumber(cell, form.decimal ?? ".");
   if (number === undefined) return dateValue(cell, readDate(cell, form), { column, count });
   const isDecimal = type === "decimals";
   countNotation(cell, number, { column, count });
-  return isDecimal ? parseDecimal(number.digits) : numberValue(number);
+  return isDecimal ? parseDecimal(number.digits) : cellNumberToBson(number);
 }
 
 interface Counting {
   readonly column: CsvColumn;
-  readonly count: CountConversion;
+  readonly count: ConversionCallback;
 }
 
 function countNotation(cell: string, number: ParsedCellNumber, { column, count }: Counting): void {
@@ -136,7 +140,7 @@ const booleanWords: ReadonlyMap<string, boolean> = new Map(
 function typedValue(
   cell: string,
   column: CsvColumn,
-  count: CountConversion,
+  count: ConversionCallback,
 ): BsonValue | undefined {
   const { name, type, form } = column;
   if (type === "boolean") return booleanWords.get(cell.toLowerCase());
@@ -172,7 +176,7 @@ function integerOf(number: ParsedCellNumber): BsonValue | undefined {
   const isWhole = !number.hasExponent && /^0*$/.test(number.fraction);
   const digits = number.digits.replace(/\.\d*$/, "");
   const whole = isWhole ? parseCellNumber(digits, ".") : number;
-  const value = whole === undefined ? undefined : numberValue(whole);
+  const value = whole === undefined ? undefined : cellNumberToBson(whole);
   return typeof value === "bigint" || Number.isSafeInteger(value) ? value : undefined;
 }
 

@@ -35,12 +35,12 @@ export interface HeaderOptions {
 }
 
 /** The delimiter of a first line such as `sep=;`, which Excel reads. */
-export function statedDelimiter(sample: string): string | undefined {
+export function parseSepDirective(sample: string): string | undefined {
   return /^sep=(.)\r?\n/i.exec(sample)?.[1];
 }
 
 export function detectCsvHeader(sample: string, options: HeaderOptions): CsvHeader {
-  const stated = statedDelimiter(sample);
+  const stated = parseSepDirective(sample);
   const delimiter = options.delimiter ?? stated ?? delimiterOf(sample);
   const all = rowsOf(sample, delimiter);
   if (options.columns !== undefined) {

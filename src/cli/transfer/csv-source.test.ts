@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import type { ColumnType } from "./csv-columns.ts";
-import { csvSource } from "./csv-source.ts";
+import { openCsvSource } from "./csv-source.ts";
 import type { CsvOptions } from "./csv-source.ts";
 
 /** Reads a table and returns one line for each row and each summary note. */
@@ -13,7 +13,7 @@ async function read(text: string, options: Partial<CsvOptions> = {}): Promise<st
     yield text;
   }
   const note = (told: string): void => void notes.push(told);
-  const source = await csvSource(parts, { note, ...options });
+  const source = await openCsvSource(parts, { note, ...options });
   for await (const rows of source.read(() => {})) {
     for (const row of rows) {
       lines.push("reason" in row ? `${row.line}: ${row.reason}` : printExtendedJson(row.document));
@@ -40,7 +40,7 @@ const spellings = {
     "id,price,on,ok,\n1,12.5,2024-01-31,true,\n,,,,\n2,1234.75,2024-02-01,false,\n,,,,",
 };
 
-test("csvSource() reads different CSV dialects", async () => {
+test("openCsvSource() reads different CSV dialects", async () => {
   assert.equal(await read(clean), result);
   for (const [name, text] of Object.entries(spellings))
     assert.equal(await read(text), result, name);
@@ -49,7 +49,7 @@ test("csvSource() reads different CSV dialects", async () => {
   assert.equal(titled, `${note}\n${result}`);
 });
 
-test("csvSource() rejects malformed rows with their line numbers", async () => {
+test("openCsvSource() rejects malformed rows with their line numbers", async () => {
   const rows = "id,n\nEUR,EUR\n1,5\n2,6\n3,n/a\nx,7,8\nTotal,18\n4\n5,9\n6,9\n7,9\n8,1\n9,1";
   const found = await read(rows);
   assert.match(found, /^EUR in line 2 is not of type integer; see --types 'id=integer'/);
@@ -58,7 +58,7 @@ test("csvSource() rejects malformed rows with their line numbers", async () => {
   assert.match(found, /\n\{"id":"3","n":"n\/a"\}\n/);
 });
 
-test("csvSource() reports ambiguous columns", async () => {
+test("openCsvSource() reports ambiguous columns", async () => {
   const dates = "id,on\n1,01/02/2024\n";
   assert.match(await read(dates), /^01\/02\/2024 in line 2 can be read in two ways; see --dates/);
   assert.match(await read(dates, { dates: "dmy" }), /"2024-02-01T/);
@@ -76,26 +76,26 @@ test("csvSource() reports ambiguous columns", async () => {
   );
 });
 
-test("csvSource() keeps codes, and texts that an apostrophe marks", async () => {
+test("openCsvSource() keeps codes, and texts that an apostrophe marks", async () => {
   const codes = await read("zip,note\n01234,'=1+1\n90210,'5\n10115,'tis\n");
   const lines = ['"01234","note":"=1+1"', '"90210","note":"5"', `"10115","note":"'tis"`];
   assert.equal(codes, lines.map((line) => `{"zip":${line}}`).join("\n"));
 });
 
-test("csvSource() reads what pandas and psql write", async () => {
+test("openCsvSource() reads what pandas and psql write", async () => {
   assert.equal(await read(",f\n0,1.5\n"), '{"index":0,"f":1.5}');
   const renamed = await read(",f\n0,1.5\n", { columns: ["id", "n"] });
   assert.equal(renamed, 'Line 1 has names, which --columns replaces\n{"id":0,"n":1.5}');
   assert.match(await read("id,ok\n1,t\n2,f\n"), /^ok is stored as text.*--types 'ok=boolean'\n/);
 });
 
-test("csvSource() reads a field with an empty name, and leaves out missing values", async () => {
+test("openCsvSource() reads a field with an empty name, and leaves out missing values", async () => {
   assert.equal(await read("id,'\n1,2\n"), '{"id":1,"":2}');
   const found = await read("id,n\n-,n/a\n1,2\n-,-\n", { missing: ["-", "n/a"] });
   assert.equal(found, '{}\n{"id":1,"n":2}\n{}');
 });
 
-test("csvSource() converts a column only if no cell loses anything", async () => {
+test("openCsvSource() converts a column only if no cell loses anything", async () => {
   const texts = [
     ["1.10", "1.9"],
     ["192.168.100.200", "10.100.100.100"],
@@ -123,7 +123,7 @@ test("csvSource() converts a column only if no cell loses anything", async () =>
   assert.equal(exact, `{"a":" 1 ","b":"'5","c":""}`);
 });
 
-test("csvSource() counts the date orders and decimal marks that it assumes", async () => {
+test("openCsvSource() counts the date orders and decimal marks that it assumes", async () => {
   const cases: readonly (readonly [string, Partial<CsvOptions>, string])[] = [
     ["us,eu\n01/31/2024,01.02.2024\n", {}, "eu dayFirst"],
     ["a,b\n01/31/2024,01/02/2024\n", {}, "b monthFirst"],
@@ -137,7 +137,7 @@ test("csvSource() counts the date orders and decimal marks that it assumes", asy
     const parts = async function* () {
       yield text;
     };
-    const source = await csvSource(parts, { note: () => {}, ...options });
+    const source = await openCsvSource(parts, { note: () => {}, ...options });
     const found: string[] = [];
     for await (const _ of source.read((name, what) => found.push(`${name} ${what}`)));
     assert.equal(found.join(), expected, text);

@@ -10,11 +10,11 @@ import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";
 import type { ColumnOptions } from "./column-types.ts";
 import { cellForMessage } from "./conversions.ts";
-import type { CountConversion } from "./conversions.ts";
+import type { ConversionCallback } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
-import { cellValue, isSpreadsheetDayNumber } from "./csv-columns.ts";
+import { convertCell, isSpreadsheetDayNumber } from "./csv-columns.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
-import { detectCsvHeader, delimiterNames, statedDelimiter } from "./csv-header.ts";
+import { detectCsvHeader, delimiterNames, parseSepDirective } from "./csv-header.ts";
 import type { CsvHeader, HeaderOptions } from "./csv-header.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
@@ -43,14 +43,14 @@ export interface CsvOptions extends HeaderOptions, ColumnOptions {
 /**
  * Opens CSV input as a source of rows. Each call of `text` must read the input from its beginning.
  */
-export async function csvSource(
+export async function openCsvSource(
   text: () => AsyncIterable<string>,
   given: CsvOptions,
 ): Promise<RowSource> {
   const options = { ...given, isPlain: given.isPlain === true || given.isAllText === true };
   const sample = await readTextSample(text());
   const header = detectCsvHeader(sample, options);
-  const isStated = (options.delimiter ?? statedDelimiter(sample)) !== undefined;
+  const isStated = (options.delimiter ?? parseSepDirective(sample)) !== undefined;
   const isGuessed = !isStated && header.names.length > 1;
   noteHeader(header, options);
   const names = header.names.map((name) => name ?? "");
@@ -152,7 +152,7 @@ interface Reading {
   /** The columns in order, with undefined for an unnamed column. */
   readonly columns: readonly (CsvColumn | undefined)[];
   readonly options: CsvOptions;
-  readonly count: CountConversion;
+  readonly count: ConversionCallback;
 }
 
 function sourceRow(row: CsvRow, reading: Reading): SourceRow | RefusedRow {
@@ -187,13 +187,13 @@ function valueAt(
   }
   // As in PostgreSQL, an empty cell is an empty string only if it is quoted.
   if (cell === "") return isText && written === true && !column.isSeries ? "" : undefined;
-  if (options.isPlain === true) return cellValue(cell, column, count);
+  if (options.isPlain === true) return convertCell(cell, column, count);
   if (cell === NULL_CELL) {
     count(name, column.isSeries ? "missing" : "null", cell);
     return null;
   }
   const unmarked = removeTextApostrophe(cell);
-  if (unmarked === undefined) return cellValue(cell, column, count);
+  if (unmarked === undefined) return convertCell(cell, column, count);
   count(name, "apostrophe", cell);
   return unmarked;
 }

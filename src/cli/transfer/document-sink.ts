@@ -17,12 +17,12 @@ import {
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { bucketPath, bucketRules } from "./bucket-rules.ts";
+import { bucketApiPath, fetchBucketRules } from "./bucket-rules.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import { documentDigest } from "./document-digest.ts";
 import type { DocumentRules } from "./document-rules.ts";
 import { PipelinedSender } from "./pipelined-sender.ts";
-import { sortableNumber, SortedLines } from "./sorted-lines.ts";
+import { sortableNumber, ExternalLineSorter } from "./sorted-lines.ts";
 import { parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { noteUncheckedRules } from "./unchecked-limits.ts";
@@ -55,7 +55,7 @@ export class DocumentSink {
   #characters = 0;
   #seed: string | undefined;
   #row = 0;
-  readonly #planned = new SortedLines();
+  readonly #planned = new ExternalLineSorter();
   #plannedCount = 0;
   #rules: Promise<DocumentRules | undefined> | undefined;
 
@@ -131,7 +131,7 @@ export class DocumentSink {
       if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
       throw error;
     });
-    const rules = await (this.#rules ??= bucketRules(this.#link, this.#target, this.#tally));
+    const rules = await (this.#rules ??= fetchBucketRules(this.#link, this.#target, this.#tally));
     for (const [at, document] of documents.entries()) {
       if (rules?.isEmpty === false) {
         const bytes = encodeDocument(document);
@@ -181,7 +181,7 @@ export class DocumentSink {
     };
     const stored = new Map<string, string>();
     try {
-      for await (const line of this.#link.lines(`${bucketPath(bucket)}/find`, request)) {
+      for await (const line of this.#link.lines(`${bucketApiPath(bucket)}/find`, request)) {
         if (line === "") continue;
         const document = parseStoredDocument(line);
         stored.set(idKey(document), documentDigest(document));
@@ -233,7 +233,7 @@ export async function sendDocuments(
     tally.wrote(lines.length);
     return [];
   }
-  const path = `${bucketPath(bucket)}/documents`;
+  const path = `${bucketApiPath(bucket)}/documents`;
   const text = `${lines.join("\n")}\n`;
   const headers = { "content-type": "application/x-ndjson" };
   const answer = await link.request(path, { query: { namespace }, headers, body: text });

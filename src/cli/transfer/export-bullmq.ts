@@ -68,7 +68,7 @@ interface StoredTopic {
   readonly paused: boolean;
 }
 
-interface Parts {
+interface Dependencies {
   readonly from: TransferHttpClient;
   readonly to: BullmqQueue;
   readonly tally: TransferTally;
@@ -129,7 +129,7 @@ function topicsOf(found: readonly { topic: string }[], wanted: string | undefine
 
 async function copyEvents(
   { topic, group }: { readonly topic: string; readonly group: string | undefined },
-  { from, to, tally }: Parts,
+  { from, to, tally }: Dependencies,
 ): Promise<void> {
   const query = { topic, group, state: "unfinished", limit: String(PAGE) };
   let after: string | undefined;
@@ -200,7 +200,7 @@ function asJson(text: string): string {
   return isJson ? text : JSON.stringify(text);
 }
 
-async function copySchedule(schedule: StoredSchedule, { to, tally }: Parts): Promise<void> {
+async function copySchedule(schedule: StoredSchedule, { to, tally }: Dependencies): Promise<void> {
   const { topic, name, nextAt, paused, jitterMs, overlap } = schedule;
   const place = `Schedule ${name} of ${topic}`;
   if (paused) return tally.refuse(place, "it is paused, and a job scheduler cannot be");

@@ -8,7 +8,7 @@ import { printExtendedJson } from "../../bson/extended-json.ts";
 import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { needsTextApostrophe } from "./cell-marks.ts";
-import { csvSource } from "./csv-source.ts";
+import { openCsvSource } from "./csv-source.ts";
 import { exportDocumentsAsCsv } from "./export-documents.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
@@ -46,7 +46,7 @@ async function isSameAfterImport(rows: readonly (readonly [BsonValue, BsonValue]
     yield table;
   }
   const found: string[] = [];
-  for await (const batch of (await csvSource(text, { note: assert.fail })).read(() => {})) {
+  for await (const batch of (await openCsvSource(text, { note: assert.fail })).read(() => {})) {
     found.push(...batch.map((row) => ("reason" in row ? row.reason : print(row.document))));
   }
   assert.deepEqual(found, lines, table);

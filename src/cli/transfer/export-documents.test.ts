@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
-import { csvSource } from "./csv-source.ts";
+import { openCsvSource } from "./csv-source.ts";
 import { DocumentSink } from "./document-sink.ts";
 import { exportDocumentsAsNdjson, exportDocumentsAsCsv } from "./export-documents.ts";
-import { ndjsonSource } from "./ndjson-source.ts";
+import { openNdjsonSource } from "./ndjson-source.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
@@ -41,7 +41,9 @@ test("documents are the same after an export and an import, as lines and as a ta
     }
     const sink = new DocumentSink(link, { bucket: format, isDryRun: false }, tally);
     const rows =
-      format === "csv" ? await csvSource(parts, { note: assert.fail }) : ndjsonSource(parts);
+      format === "csv"
+        ? await openCsvSource(parts, { note: assert.fail })
+        : openNdjsonSource(parts);
     for await (const batch of rows.read(() => {})) {
       for (const row of batch) {
         assert.ok("document" in row, JSON.stringify(row));

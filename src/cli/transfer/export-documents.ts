@@ -74,7 +74,7 @@ export async function exportDocumentsAsCsv(
   }
   if (columns.size === 0) return;
   const bare = new Set([...columns].flatMap((each) => (hasBareDecimals(...each) ? each[0] : [])));
-  await write(`${Array.from(columns.keys(), (name) => textCell(name, isPlain)).join(",")}\n`);
+  await write(`${Array.from(columns.keys(), (name) => formatTextCell(name, isPlain)).join(",")}\n`);
   for await (const line of documentLines(link, place)) {
     if (isAmbiguousExtendedJson(line)) continue;
     const document = parseExtendedDocument(line);
@@ -168,23 +168,25 @@ function cellOf(document: BsonDocument, name: string, content: ColumnContent): s
   const value = document.get(name);
   if (value === undefined) return "";
   if (value === null && content.hasText && !content.hasOthers) return NULL_CELL;
-  if (typeof value !== "string") return quotedCell(cellValueText(value));
+  if (typeof value !== "string") return quoteCellIfNeeded(cellValueText(value));
   // In a column with other types, write strings as JSON so that an import does not treat the whole
   // column as text.
-  return quotedCell(content.hasOthers ? JSON.stringify(value) : addTextApostrophe(value));
+  return quoteCellIfNeeded(content.hasOthers ? JSON.stringify(value) : addTextApostrophe(value));
 }
 
 function plainCell(value: BsonValue | undefined): string {
   if (value === undefined || value === null) return "";
-  if (typeof value === "string") return textCell(value, true);
+  if (typeof value === "string") return formatTextCell(value, true);
   if (typeof value !== "object") return stringWithSignedZero(value);
   if (value instanceof ObjectId) return value.hex;
-  return value instanceof Decimal128 ? printDecimal(value) : quotedCell(cellValueText(value));
+  return value instanceof Decimal128
+    ? printDecimal(value)
+    : quoteCellIfNeeded(cellValueText(value));
 }
 
-export function textCell(text: string, isPlain: boolean): string {
-  if (!isPlain) return quotedCell(addTextApostrophe(text));
-  return text === "" ? '""' : quotedCell(text);
+export function formatTextCell(text: string, isPlain: boolean): string {
+  if (!isPlain) return quoteCellIfNeeded(addTextApostrophe(text));
+  return text === "" ? '""' : quoteCellIfNeeded(text);
 }
 
 /** Formats a value so that readCell() parses it back. */
@@ -203,6 +205,6 @@ export function cellValueText(value: BsonValue): string {
  * Quotes a cell if it contains special characters, or has surrounding spaces that an import would
  * trim.
  */
-export function quotedCell(text: string): string {
+export function quoteCellIfNeeded(text: string): string {
   return /^\s|\s$|[",;|\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

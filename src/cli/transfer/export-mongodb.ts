@@ -16,7 +16,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { copyCollection } from "./copy-collection.ts";
 import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
-import { serverCollections } from "./mongo-collections.ts";
+import { readServerCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { documentFrom } from "./document-fields.ts";
 import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
@@ -61,7 +61,7 @@ async function* collectionsOf(
 ): Collections {
   const selection = { wanted: namespace, tally, isMongodb: false };
   let count = 0;
-  for await (const collection of serverCollections(from, selection)) {
+  for await (const collection of readServerCollections(from, selection)) {
     count++;
     yield { ...collection, database: db ?? collection.database };
   }

@@ -9,14 +9,14 @@ import { startInProcessServer } from "../../../test/support/in-process-server.ts
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openCronosRespClient, openRedis } from "./redis-links.ts";
-import type { RespLink } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
 
 const dayMs = 86_400_000;
 const binary = Buffer.from([0, 255, 13, 10]);
 /** These sizes are at the boundaries of the RDB length encodings. */
 const lengths = [0, 63, 64, 16_383, 16_384, 300_000];
 
-async function contentOf(link: RespLink): Promise<unknown> {
+async function contentOf(link: PipelinedRespClient): Promise<unknown> {
   const texts = await link.request(["MGET", binary, "brief", ...lengths.map((size) => `s${size}`)]);
   const hash = ((await link.request(["HGETALL", "large"])) as readonly Buffer[]).map(String);
   const fields = hash.flatMap((name, at) => (at % 2 === 0 ? `${name}=${hash[at + 1]}` : []));

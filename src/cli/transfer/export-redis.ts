@@ -7,8 +7,8 @@ import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
 import { RespError } from "../reply-reader.ts";
 import { withOutput } from "./output.ts";
 import { readRedis } from "./read-redis.ts";
-import { LIBRARIES_NOT_COPIED, keyForMessage } from "./redis-keys.ts";
-import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
+import { LIBRARIES_NOT_COPIED_NOTE, keyForMessage } from "./redis-keys.ts";
+import type { DatabaseStartMarker, RedisKey } from "./redis-keys.ts";
 import {
   isRedisUrl,
   explicitDatabaseNumber,
@@ -17,12 +17,12 @@ import {
 } from "./redis-links.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
-import type { RespLink } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { writeKeys } from "./write-keys.ts";
 import { writeRdb } from "./write-rdb.ts";
 
-type Exported = AsyncGenerator<RedisKey | DatabaseStart, void>;
+type Exported = AsyncGenerator<RedisKey | DatabaseStartMarker, void>;
 
 export async function exportRedis(
   target: string,
@@ -42,7 +42,7 @@ export async function exportRedis(
       tally.note(renumberedDatabaseNote(0, database));
     }
     const [libraries] = await from.run([["FUNCTION", "LIST"]]);
-    if (Array.isArray(libraries) && libraries.length > 0) tally.note(LIBRARIES_NOT_COPIED);
+    if (Array.isArray(libraries) && libraries.length > 0) tally.note(LIBRARIES_NOT_COPIED_NOTE);
     if (isRedisUrl(target)) {
       to = await RedisNodes.open(target, given.db);
       return await writeKeys(keys, { to }, tally);
@@ -59,7 +59,11 @@ export async function exportRedis(
 }
 
 /** Yields the keys of each database. CronosDB scans in key order, so no key is returned twice. */
-async function* keysOf(from: RespLink, databases: number, tally: TransferTally): Exported {
+async function* keysOf(
+  from: PipelinedRespClient,
+  databases: number,
+  tally: TransferTally,
+): Exported {
   let announced = 0;
   for (let database = 0; database < databases; database++) {
     const [reply] = database === 0 ? [] : await from.run([["SELECT", database]]);

@@ -1,14 +1,14 @@
 /** Exports a database's points as line protocol, and query results as CSV or NDJSON. */
-import { continuousQueries } from "./continuous-queries.ts";
-import { textCell } from "./export-documents.ts";
+import { fetchContinuousQueries } from "./continuous-queries.ts";
+import { formatTextCell } from "./export-documents.ts";
 import { stringWithSignedZero } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
 import {
-  allFieldTypes,
-  chosenDatabases,
-  databaseStatement,
+  fetchAllFieldTypes,
+  resolveDatabaseNames,
+  createDatabaseStatement,
   preferredFieldKind,
   policyStatement,
   quotedName,
@@ -40,13 +40,13 @@ export async function exportPoints(
   tally: TransferTally,
 ): Promise<void> {
   const policiesOf = new Map<string, readonly string[][]>();
-  for (const database of await chosenDatabases(link, wanted)) {
+  for (const database of await resolveDatabaseNames(link, wanted)) {
     const show = `SHOW RETENTION POLICIES ON ${quotedName(database)}`;
     policiesOf.set(database, await queryRows(link, show));
   }
   await write("# DDL\n");
   for (const [database, policies] of policiesOf) {
-    await write(`${databaseStatement(database, policies)}\n`);
+    await write(`${createDatabaseStatement(database, policies)}\n`);
     for (const policy of policies) {
       // The autogen policy is created with the database, so it can only be altered.
       const verb = policy[0] === "autogen" ? "ALTER" : "CREATE";
@@ -56,7 +56,7 @@ export async function exportPoints(
       await write(`${policyStatement(verb, database, policy)}\n`);
     }
   }
-  for (const { database, text, place } of await continuousQueries(link)) {
+  for (const { database, text, place } of await fetchContinuousQueries(link)) {
     if (!policiesOf.has(database)) continue;
     await write(`${text}\n`);
     tally.note(place);
@@ -107,7 +107,7 @@ export async function exportQuery(
     for (const table of parseQueryChunk(text, link)) {
       const { name: measurement = "", tags = {}, columns, values = [] } = table;
       if (!types.has(measurement) && database !== undefined && measurement !== "") {
-        types.set(measurement, await allFieldTypes(link, { database, measurement }));
+        types.set(measurement, await fetchAllFieldTypes(link, { database, measurement }));
       }
       const labels = Object.entries(hasNames ? { [MEASUREMENT]: measurement, ...tags } : tags);
       const names = [columns[0] ?? "", ...labels.map(([name]) => name), ...columns.slice(1)];
@@ -115,7 +115,7 @@ export async function exportQuery(
       const isFloat = kinds.map((all) => all.includes("float"));
       const style = { isFloat, isPlain, hasTime: names[0] === "time" };
       if (style.hasTime) noteKinds({ measurement, names, kinds }, flags, tally);
-      const own = names.map((name) => textCell(name, isPlain)).join(",");
+      const own = names.map((name) => formatTextCell(name, isPlain)).join(",");
       if (format === "csv" && header !== own) {
         if (header !== undefined) throw severalTables(header, own);
         await write(`${(header = own)}\n`);
@@ -198,7 +198,7 @@ function csvRow(row: readonly unknown[], { isFloat, isPlain, hasTime }: RowStyle
     // Write the time column without the apostrophe that marks text, so that it is imported as a
     // date.
     if (typeof value !== "string" || (at === 0 && hasTime)) return numberText(value, isFloat[at]);
-    return textCell(value, isPlain);
+    return formatTextCell(value, isPlain);
   });
   return `${cells.join(",")}\n`;
 }

@@ -20,7 +20,7 @@ import {
 } from "../../models/events/messages/event-error.ts";
 import { checkTimeZone } from "../../models/events/timing/time-zone.ts";
 import { BullmqLossCounter, readJobStates } from "./bullmq-job-state.ts";
-import { JobRetries } from "./bullmq-retries.ts";
+import { JobRetryTally } from "./bullmq-retries.ts";
 import {
   repeatOffsetMs,
   parseJobOptions,
@@ -34,7 +34,7 @@ import { pluralize } from "./pluralize.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import type { RespLink } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -58,8 +58,8 @@ export interface BullmqImportFlags extends TransferFlags {
   readonly timeZone?: string;
 }
 
-interface Parts {
-  readonly from: RespLink;
+interface Dependencies {
+  readonly from: PipelinedRespClient;
   readonly to: BullmqTarget;
   readonly tally: TransferTally;
 }
@@ -99,7 +99,7 @@ export async function importBullmq(
   }
 }
 
-async function queuesOf(from: RespLink, prefix: string): Promise<string[]> {
+async function queuesOf(from: PipelinedRespClient, prefix: string): Promise<string[]> {
   const names = new Set<string>();
   const pattern = `${prefix.replaceAll(/[*?[\]\\]/g, "\\$&")}:*:meta`;
   let cursor = "0";
@@ -121,14 +121,20 @@ interface Source {
  * Pauses the topic if the queue is paused. It runs before jobs are copied, so that no consumer
  * receives one.
  */
-async function copyPause({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
+async function copyPause(
+  { topic, keys }: Source,
+  { from, to, tally }: Dependencies,
+): Promise<void> {
   if ((await from.request(["HEXISTS", `${keys}meta`, "paused"])) !== 1) return;
   await to.pause(topic);
   tally.note(`Topic ${topic} is paused, as its queue is`);
 }
 
 /** Rejects the parent jobs of flows, which as events would run before their children. */
-async function refuseParents({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
+async function refuseParents(
+  { topic, keys }: Source,
+  { from, tally }: Dependencies,
+): Promise<void> {
   const key = `${keys}waiting-children`;
   const ids = (await from.request(["ZRANGE", key, 0, PAGE - 1])) as readonly Buffer[];
   const reason = "it waits for the children of its flow, and an event cannot";
@@ -144,7 +150,7 @@ interface Job {
 }
 
 /** Yields the delayed and waiting jobs in batches of limited size. */
-async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], void> {
+async function* jobsOf({ keys }: Source, from: PipelinedRespClient): AsyncGenerator<Job[], void> {
   for (const state of ["delayed", "prioritized", "wait", "paused"]) {
     const isSorted = state === "delayed" || state === "prioritized";
     for (let start = 0; ; start += PAGE) {
@@ -181,8 +187,8 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
  * Creates the topic with the retry options that most jobs have, because retries are a per-topic
  * setting.
  */
-async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<void> {
-  const retries = new JobRetries();
+async function copyRetries(source: Source, { from, to, tally }: Dependencies): Promise<void> {
+  const retries = new JobRetryTally();
   for await (const jobs of jobsOf(source, from)) {
     for (const { fields } of jobs) retries.add(parseJobOptions(fields));
   }
@@ -195,7 +201,10 @@ async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<
  * Reports the queue's limits, which are not copied. In CronosDB they belong to a consumer group,
  * whose name is unknown.
  */
-async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
+async function noteQueueRules(
+  { topic, keys }: Source,
+  { from, tally }: Dependencies,
+): Promise<void> {
   const meta = fieldsOf(await from.request(["HGETALL", `${keys}meta`]));
   const advice = `of ${topic} is not copied: set it with limitGroup()`;
   if (meta.has("concurrency")) tally.note(`The concurrency ${meta.get("concurrency")} ${advice}`);
@@ -211,7 +220,10 @@ async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): 
 /**
  * Publishes the queue's jobs as events. Returns the next run of each scheduler, by scheduler key.
  */
-async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<string, NextRun>> {
+async function copyJobs(
+  source: Source,
+  parts: Dependencies,
+): Promise<ReadonlyMap<string, NextRun>> {
   const { topic, keys } = source;
   const { from, to, tally } = parts;
   const active = (await from.request(["LRANGE", `${keys}active`, 0, -1])) as readonly Buffer[];
@@ -279,7 +291,7 @@ interface NextRun {
 async function nextRunOf(
   { id, at, fields, isRetry }: Job & { readonly isRetry: boolean },
   keys: string,
-  from: RespLink,
+  from: PipelinedRespClient,
 ): Promise<NextRun | undefined> {
   const key = fields.get("rjk");
   if (key === undefined) return undefined;
@@ -354,7 +366,10 @@ interface Schedulers extends Source {
   readonly timeZone: string | undefined;
 }
 
-async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): Promise<void> {
+async function copySchedulers(
+  source: Schedulers,
+  { from, to, tally }: Dependencies,
+): Promise<void> {
   const { topic, keys, nextRuns, timeZone } = source;
   const found = await from.request(["ZRANGE", `${keys}repeat`, 0, -1, "WITHSCORES"]);
   const texts = (found as readonly Buffer[]).map(String);

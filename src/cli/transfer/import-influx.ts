@@ -6,11 +6,11 @@ import { isCronosError } from "../../base/errors.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { copyUsers } from "./copy-users.ts";
 import { LineProtocolImporter } from "./line-file.ts";
-import { repeatableInput } from "./repeatable-input.ts";
+import { openRepeatableInput } from "./repeatable-input.ts";
 import { listDatabases as databasesOf } from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import { reportSetTypeLosses } from "./set-type-losses.ts";
-import { subscriptionsOf } from "./subscriptions.ts";
+import { fetchSubscriptionLabels } from "./subscriptions.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -31,8 +31,9 @@ export async function importInflux(
     const from = new TransferHttpClient({ server: source });
     const isAbsent = isDryRun && !(await isReachable(to, tally));
     const databases = await copyInflux({ from, to, database, isDryRun, isAbsent }, tally);
-    const wanted = await subscriptionsOf(from, database, tally);
-    const known = isAbsent || wanted.length === 0 ? [] : await subscriptionsOf(to, database, tally);
+    const wanted = await fetchSubscriptionLabels(from, database, tally);
+    const known =
+      isAbsent || wanted.length === 0 ? [] : await fetchSubscriptionLabels(to, database, tally);
     for (const place of wanted.filter((each) => !known.includes(each))) {
       tally.refuse(place, "it would send points to other hosts: use CREATE SUBSCRIPTION if needed");
     }
@@ -46,7 +47,7 @@ export async function importInflux(
     ...(policy === undefined ? {} : { policy }),
     ...(precision === undefined ? {} : { precision }),
   };
-  const input = await repeatableInput(source, tally.read);
+  const input = await openRepeatableInput(source, tally.read);
   try {
     await new LineProtocolImporter(to, target, tally).write(() => input.read());
   } finally {

@@ -14,12 +14,12 @@ import type { CollectionTarget } from "./copy-collection.ts";
 import { pluralize } from "./pluralize.ts";
 import { sendDocuments } from "./document-sink.ts";
 import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
-import { folderCollections, serverCollections } from "./mongo-collections.ts";
+import { readDumpCollections, readServerCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { isAccountCollection } from "./mongo-internals.ts";
 import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
 import type { MongoTransferFlags } from "./mongo-links.ts";
-import { dryRunTarget } from "./mongo-prediction.ts";
+import { createDryRunTarget } from "./mongo-prediction.ts";
 import type { MongoScratchDatabase } from "./mongo-scratch-database.ts";
 import { reportUnappliedOplog } from "./oplog-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
@@ -52,8 +52,8 @@ export async function importMongodb(
     const link = new TransferHttpClient(given);
     const selection = { wanted: database, tally, isMongodb: true };
     const collections = from
-      ? serverCollections(from, selection)
-      : folderCollections(source, selection);
+      ? readServerCollections(from, selection)
+      : readDumpCollections(source, selection);
     let count = 0;
     for await (const collection of collections) {
       count++;
@@ -66,7 +66,7 @@ export async function importMongodb(
       const db = must(rehearsal?.client ?? to).db(namespace);
       const stored = to?.db(namespace);
       const target: CollectionTarget = isDryRun
-        ? await dryRunTarget({ db, stored, tally }, renamed)
+        ? await createDryRunTarget({ db, stored, tally }, renamed)
         : { db, sender: senderTo({ db, link, tally }, renamed) };
       const sender: CollectionTarget["sender"] = (batch) => {
         return target.sender(batch.filter((each) => isStorable(each, renamed, tally)));
@@ -105,13 +105,13 @@ async function openIfRunning(
   }
 }
 
-interface Parts {
+interface Dependencies {
   readonly db: Db;
   readonly link: TransferHttpClient;
   readonly tally: TransferTally;
 }
 
-function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["sender"] {
+function senderTo(parts: Dependencies, collection: MongoCollection): CollectionTarget["sender"] {
   const { db, link, tally } = parts;
   const { name: bucket, database: namespace, options } = collection;
   const target = { bucket, namespace, isDryRun: false };

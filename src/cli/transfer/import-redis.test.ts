@@ -6,7 +6,7 @@ import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import { importRedis } from "./import-redis.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
-import { RespLink } from "./resp-link.ts";
+import { PipelinedRespClient } from "./resp-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("importRedis() copies strings and hashes of a running server with their expiry", async () => {
@@ -23,7 +23,7 @@ test("importRedis() copies strings and hashes of a running server with their exp
     onFault: (fault) => assert.fail(String(fault)),
   });
   const resp = `127.0.0.1:${listener.port}`;
-  const link = await RespLink.open({ host: "127.0.0.1", port: listener.port });
+  const link = await PipelinedRespClient.open({ host: "127.0.0.1", port: listener.port });
   const fields = Array.from({ length: 2500 }, (_, at) => [`f${at}`, at]).flat();
   const value = Buffer.from([0, 255, 13, 10]);
   await link.run([

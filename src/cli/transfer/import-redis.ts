@@ -2,14 +2,14 @@
  * Implements `cronosdb import redis`, which imports keys with their expiry from a server or an RDB
  * file.
  */
-import { checkedRdbPath } from "./append-only-files.ts";
+import { resolveRdbPath } from "./append-only-files.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import { pluralize } from "./pluralize.ts";
 import { readRdb } from "./read-rdb.ts";
 import { readRedis } from "./read-redis.ts";
-import { isWantedDatabase, LIBRARIES_NOT_COPIED } from "./redis-keys.ts";
-import type { DatabaseStart, UnsupportedKey, RedisKey } from "./redis-keys.ts";
+import { isWantedDatabase, LIBRARIES_NOT_COPIED_NOTE } from "./redis-keys.ts";
+import type { DatabaseStartMarker, UnsupportedKey, RedisKey } from "./redis-keys.ts";
 import {
   isRedisUrl,
   explicitDatabaseNumber,
@@ -18,14 +18,14 @@ import {
 } from "./redis-links.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
-import type { RespLink } from "./resp-link.ts";
-import { sourceBytes } from "./source-bytes.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
+import { readSourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { cronosKeyLimits, writeKeys } from "./write-keys.ts";
 import type { KeyCheckpointMarker } from "./write-keys.ts";
 
 type MarkedKeys = AsyncGenerator<
-  RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStart,
+  RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStartMarker,
   void,
   undefined
 >;
@@ -37,19 +37,19 @@ export async function importRedis(
 ): Promise<void> {
   const wanted = explicitDatabaseNumber(source, given);
   const from = isRedisUrl(source) ? await RedisNodes.open(source, given.db) : undefined;
-  const file = from === undefined ? await checkedRdbPath(source) : source;
-  let to: RespLink | undefined;
+  const file = from === undefined ? await resolveRdbPath(source) : source;
+  let to: PipelinedRespClient | undefined;
   try {
     if (given.dryRun !== true) to = await openCronosRespClient(given, { createsNamespace: true });
     const others = new Map<number, number>();
     const onOther = (database: number, count = 1): void => {
       others.set(database, (others.get(database) ?? 0) + count);
     };
-    const reading = { wanted, onOther, onLibrary: () => tally.note(LIBRARIES_NOT_COPIED) };
+    const reading = { wanted, onOther, onLibrary: () => tally.note(LIBRARIES_NOT_COPIED_NOTE) };
     const { checkpoint, read } = tally;
     const keys =
       from === undefined
-        ? withCheckpoints(readRdb(sourceBytes(file, read), reading), checkpoint)
+        ? withCheckpoints(readRdb(readSourceBytes(file, read), reading), checkpoint)
         : scanPrimaries(from, reading, checkpoint);
     await writeKeys(keys, { to, limits: cronosKeyLimits }, tally);
     await from?.checkStable();

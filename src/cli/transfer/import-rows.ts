@@ -13,21 +13,21 @@ import { ConversionCounter } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import { columnTypes } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
-import { csvSource } from "./csv-source.ts";
+import { openCsvSource } from "./csv-source.ts";
 import { DocumentSink } from "./document-sink.ts";
-import { ndjsonSource } from "./ndjson-source.ts";
-import type { FieldType } from "./point-format.ts";
-import { repeatableInput } from "./repeatable-input.ts";
+import { openNdjsonSource } from "./ndjson-source.ts";
+import type { PointColumnType } from "./point-format.ts";
+import { openRepeatableInput } from "./repeatable-input.ts";
 import { checkOverwrites, inferPointLayout } from "./series-plan.ts";
 import type { MeasurementRef } from "./series-schema.ts";
-import { SeriesSink, storedTypes } from "./series-sink.ts";
+import { SeriesSink, fetchStoredColumnTypes } from "./series-sink.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { sourceBytes } from "./source-bytes.ts";
+import { readSourceBytes } from "./source-bytes.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
-import { sourceText } from "./source-text.ts";
+import { decodeSourceText } from "./source-text.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { incompletePredictionNote, WriteRules } from "./write-rules.ts";
+import { incompletePredictionNote, PointWritePredictor } from "./write-rules.ts";
 
 export interface RowImportFlags extends TransferFlags {
   readonly bucket?: string;
@@ -70,11 +70,11 @@ export async function importRows(
   const conversions = new ConversionCounter();
   // NDJSON documents need only one pass, so piped input is imported as it arrives.
   const isOnePass = format === "ndjson" && place === undefined;
-  const input = isOnePass ? undefined : await repeatableInput(file, tally.read);
+  const input = isOnePass ? undefined : await openRepeatableInput(file, tally.read);
   let encoding = format === "csv" ? "utf-8" : undefined;
   const text = () => {
-    const bytes = input?.read() ?? sourceBytes(file, tally.read);
-    return sourceText(bytes, given.encoding, (found) => (encoding = found));
+    const bytes = input?.read() ?? readSourceBytes(file, tally.read);
+    return decodeSourceText(bytes, given.encoding, (found) => (encoding = found));
   };
   const job = { format, given, types, zone, link, tally, conversions, text };
   try {
@@ -109,7 +109,7 @@ async function importDocuments(job: RowsImport): Promise<void> {
 async function importPoints(job: RowsImport, place: MeasurementRef): Promise<void> {
   const { given, types, zone, link, tally, conversions } = job;
   const { time, allText: isAllText, dryRun: isDryRun = false } = given;
-  const stored = await storedTypes(link, place);
+  const stored = await fetchStoredColumnTypes(link, place);
   const source = await sourceOf(job, stored);
   const target = { ...place, time, zone, types, stored, isAllText, isDryRun };
   const series = { link, source, target, tally };
@@ -120,7 +120,7 @@ async function importPoints(job: RowsImport, place: MeasurementRef): Promise<voi
   tally.note(`Time: ${clock === undefined ? day : `${day} and ${clock}`}; columns: ${shown}`);
   if (doubt !== undefined) tally.note(doubt);
   noteColumns(source, [day], tally);
-  const planned = new WriteRules(link);
+  const planned = new PointWritePredictor(link);
   await planned.create(place.database);
   const rules = await planned.rulesFor({ database: place.database }, place.measurement);
   if (!planned.isComplete) tally.note(incompletePredictionNote);
@@ -138,13 +138,13 @@ async function importPoints(job: RowsImport, place: MeasurementRef): Promise<voi
  */
 async function sourceOf(
   { format, given, types, zone, tally, text }: RowsImport,
-  stored?: ReadonlyMap<string, FieldType>,
+  stored?: ReadonlyMap<string, PointColumnType>,
 ): Promise<RowSource> {
-  if (format === "ndjson") return ndjsonSource(text, { isSeries: stored !== undefined });
+  if (format === "ndjson") return openNdjsonSource(text, { isSeries: stored !== undefined });
   const known = Array.from(stored ?? [], ([name, type]) => {
     return [name, type === "string" ? "text" : type] as const;
   });
-  return csvSource(text, {
+  return openCsvSource(text, {
     types,
     zone,
     knownTypes: new Map(known),

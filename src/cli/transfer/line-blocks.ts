@@ -45,7 +45,7 @@ export interface DdlLine {
 }
 
 /** Yields the file's blocks and DDL statements, omitting the points up to line `skipped`. */
-export async function* lineBlocks(
+export async function* readLineBlocks(
   parts: AsyncIterable<Buffer>,
   target: Partial<PointTarget>,
   skipped = 0,

@@ -1,7 +1,7 @@
 /** Writes a file of line protocol in blocks, after line-precheck.ts has examined all of it. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { createQueries } from "./continuous-queries.ts";
-import { lineBlocks } from "./line-blocks.ts";
+import { createContinuousQueries } from "./continuous-queries.ts";
+import { readLineBlocks } from "./line-blocks.ts";
 import type { DdlLine, LineBlock } from "./line-blocks.ts";
 import { LinePointParser } from "./line-points.ts";
 import { LineProtocolPrecheck } from "./line-precheck.ts";
@@ -41,7 +41,7 @@ export class LineProtocolImporter {
     const nowMs = this.#nowMs;
     const { isDryRun, ...target } = this.#target;
     const skipped = Number(tally.checkpoint.markOf(marks.line) ?? 0);
-    const blocks = () => lineBlocks(parts(), target, skipped);
+    const blocks = () => readLineBlocks(parts(), target, skipped);
     const survey = new LineProtocolPrecheck({ link, tally, blocks, nowMs, isDryRun });
     await survey.run(target.database);
     if (isDryRun) tally.wrote(survey.lines.accepted);
@@ -51,7 +51,7 @@ export class LineProtocolImporter {
     const queries = survey.definitions.filter(isQuery).map(({ statement, line }) => {
       return { text: statement, place: `Line ${line}` };
     });
-    await createQueries({ link, isDryRun }, queries, tally);
+    await createContinuousQueries({ link, isDryRun }, queries, tally);
   }
 
   async #sendAll(

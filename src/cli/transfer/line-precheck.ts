@@ -25,10 +25,10 @@ import {
   addStoredPoints,
   comparableFields,
   comparableSeriesKey,
-  TimeSpan,
+  PointTimeRange,
 } from "./stored-points.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { incompletePredictionNote, WriteRules } from "./write-rules.ts";
+import { incompletePredictionNote, PointWritePredictor } from "./write-rules.ts";
 import type { MeasurementRules } from "./write-rules.ts";
 
 /**
@@ -64,9 +64,9 @@ interface MeasurementState {
   /** The prefix that makes this measurement's series keys unique. */
   readonly prefix: string;
   readonly rules: MeasurementRules;
-  readonly span: TimeSpan;
+  readonly span: PointTimeRange;
   /** The time ranges by series and field, or undefined if overwrites must be found by sorting. */
-  spans: Map<string, Map<string, TimeSpan>> | undefined;
+  spans: Map<string, Map<string, PointTimeRange>> | undefined;
 }
 
 interface SeriesState {
@@ -90,7 +90,7 @@ export class LineProtocolPrecheck {
   /** The statements to run instead of each database or policy definition, keyed by line number. */
   readonly planned = new Map<number, readonly string[]>();
   readonly #job: PrecheckOptions;
-  readonly #rules: WriteRules;
+  readonly #rules: PointWritePredictor;
   readonly #conversions = new ConversionCounter();
   readonly #measurements = new Map<string, MeasurementState>();
   readonly #early = new Map<Unit, number>();
@@ -99,7 +99,7 @@ export class LineProtocolPrecheck {
 
   constructor(job: PrecheckOptions) {
     this.#job = job;
-    this.#rules = new WriteRules(job.link);
+    this.#rules = new PointWritePredictor(job.link);
   }
 
   /**
@@ -185,7 +185,7 @@ export class LineProtocolPrecheck {
       // policy both implicitly and by name.
       measured = this.#measurements.get(keyOf(place, series));
       const prefix = String(this.#measurements.size);
-      measured ??= { place, prefix, rules, span: new TimeSpan(), spans: new Map() };
+      measured ??= { place, prefix, rules, span: new PointTimeRange(), spans: new Map() };
       for (const each of [target, place]) this.#measurements.set(keyOf(each, series), measured);
     }
     return { measured, key: comparableSeriesKey(tags, measured.prefix) };
@@ -210,7 +210,7 @@ export class LineProtocolPrecheck {
       }
       let span = spans?.get(name);
       if (span === undefined && isOrdered) {
-        spans?.set(name, (span = new TimeSpan()));
+        spans?.set(name, (span = new PointTimeRange()));
         this.#spanCount++;
       } else if (span?.contains(time) === true) isOrdered = false;
       span?.add(time);

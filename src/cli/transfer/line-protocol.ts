@@ -10,7 +10,7 @@ export function escapedKey(text: string): string {
   return checkedName(text).replaceAll(/[,= ]/g, "\\$&");
 }
 
-export function quotedField(text: string): string {
+export function quoteStringField(text: string): string {
   return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LinePointParser } from "./line-points.ts";
 import { LineShapeCache } from "./line-shapes.ts";
-import { TimeSpan } from "./stored-points.ts";
+import { PointTimeRange } from "./stored-points.ts";
 
 const lines = [
   ['m,a=1 v=1i,s="a" 10', true],
@@ -28,9 +28,9 @@ test("LineShapeCache accepts only lines that are equivalent to an earlier accept
   const first = new LinePointParser(block, 0).read({ line: 0, start: 0, end: text.indexOf("\n") });
   assert.ok(typeof first !== "string");
   const shapes = new LineShapeCache();
-  const all = new TimeSpan();
+  const all = new PointTimeRange();
   shapes.begin(block);
-  shapes.remember(first, { seconds: { from: 0, to: 100 }, all, fields: [new TimeSpan()] });
+  shapes.remember(first, { seconds: { from: 0, to: 100 }, all, fields: [new PointTimeRange()] });
   assert.deepEqual(
     points.map((point) => shapes.accepts(point)),
     lines.map(([, is]) => is),

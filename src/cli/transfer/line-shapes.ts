@@ -10,7 +10,7 @@ import type { LineBlock, PointLine } from "./line-blocks.ts";
 import type { LinePoint } from "./line-points.ts";
 import type { PointTarget } from "./point-sink.ts";
 import type { FieldKind } from "./series-schema.ts";
-import type { TimeSpan } from "./stored-points.ts";
+import type { PointTimeRange } from "./stored-points.ts";
 
 const SHAPES_MAX = 100_000;
 const PATTERNS_MAX = 1000;
@@ -35,9 +35,9 @@ export interface AcceptedLineInfo {
   /** The half-open range of Unix seconds in which the same rules apply. */
   readonly seconds: { readonly from: number; readonly to: number };
   /** The range of timestamps seen in the measurement. */
-  readonly all: TimeSpan;
+  readonly all: PointTimeRange;
   /** The range of timestamps seen in each field of the series. */
-  readonly fields: readonly TimeSpan[];
+  readonly fields: readonly PointTimeRange[];
 }
 
 interface Shape extends Omit<AcceptedLineInfo, "seconds"> {

@@ -17,7 +17,7 @@ import { asRawCursor, toDriverDocument } from "./driver-document.ts";
 import { listCollections, listIndexes } from "./mongo-definitions.ts";
 import type { CollectionDefinition, ListedCollection } from "./mongo-definitions.ts";
 import { isSkippedCollection, isInternalDatabase } from "./mongo-internals.ts";
-import { sourceBytes } from "./source-bytes.ts";
+import { readSourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
@@ -47,7 +47,7 @@ export interface DocumentWithPosition {
 /**
  * Yields the server's collections. With `isMongodb`, MongoDB's internal collections are skipped.
  */
-export async function* serverCollections(
+export async function* readServerCollections(
   client: MongoClient,
   { wanted, tally, isMongodb }: CollectionSelection & { readonly isMongodb: boolean },
 ): AsyncGenerator<MongoCollection, void, undefined> {
@@ -115,14 +115,14 @@ async function* foundInOrder(collection: Collection): AsyncGenerator<DocumentWit
 /** Yields the documents of a dump file. The checkpoint position is the number of documents read. */
 async function* foundInFile(path: string, after = "0"): AsyncGenerator<DocumentWithPosition, void> {
   let count = 0;
-  for await (const document of readBsonDocuments(sourceBytes(path), basename(path))) {
+  for await (const document of readBsonDocuments(readSourceBytes(path), basename(path))) {
     const own = ++count;
     if (own > Number(after)) yield { document, mark: () => String(own) };
   }
 }
 
 /** Yields the collections in `folder`, which is a whole dump or one database of a dump. */
-export async function* folderCollections(
+export async function* readDumpCollections(
   folder: string,
   { wanted, tally }: CollectionSelection,
 ): AsyncGenerator<MongoCollection, void, undefined> {
@@ -228,7 +228,7 @@ async function definitionIn(
   file: string,
 ): Promise<CollectionDefinition & { readonly name?: string }> {
   const parts: Buffer[] = [];
-  for await (const part of sourceBytes(file)) parts.push(part);
+  for await (const part of readSourceBytes(file)) parts.push(part);
   const text = Buffer.concat(parts).toString("utf8");
   // Parse as a query, because $regex in validators and pipelines is an operator, not a BSON value.
   const about = parseExtendedDocument(text, { what: basename(file), isQuery: true });

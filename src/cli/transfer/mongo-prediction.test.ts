@@ -4,10 +4,10 @@ import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { copyCollection } from "./copy-collection.ts";
-import { dryRunTarget } from "./mongo-prediction.ts";
+import { createDryRunTarget } from "./mongo-prediction.ts";
 import { openScratchDatabase } from "./mongo-scratch-database.ts";
 
-test("dryRunTarget() checks the source's unique indexes without a server", async (t) => {
+test("createDryRunTarget() checks the source's unique indexes without a server", async (t) => {
   const { client, close } = await openScratchDatabase();
   t.after(close);
   async function* documents() {
@@ -18,7 +18,7 @@ test("dryRunTarget() checks the source's unique indexes without a server", async
   const collection = { ...definition, database: "d", name: "c", documents };
   const summary = await runAndSummarize(async (tally) => {
     const parts = { db: client.db("d"), stored: undefined, tally };
-    await copyCollection(collection, await dryRunTarget(parts, collection), tally);
+    await copyCollection(collection, await createDryRunTarget(parts, collection), tally);
   });
   assert.match(summary, /^2 items written, 1 refused\nIndex u of d.c: E11000 .* \{ u: null \}/);
 });

@@ -26,7 +26,7 @@ import { noteUncheckedRules } from "./unchecked-limits.ts";
 
 const UNAUTHORIZED = 13;
 
-interface Parts {
+interface Dependencies {
   /** The in-memory scratch database. */
   readonly db: Db;
   /** The real target database, or undefined if the server is not running. */
@@ -34,8 +34,8 @@ interface Parts {
   readonly tally: TransferTally;
 }
 
-export async function dryRunTarget(
-  parts: Parts,
+export async function createDryRunTarget(
+  parts: Dependencies,
   collection: MongoCollection,
 ): Promise<CollectionTarget> {
   const { db, stored, tally } = parts;
@@ -79,7 +79,7 @@ export async function dryRunTarget(
 
 /** Copies the server's definition of the collection to the scratch database. */
 async function mirror(
-  { db, stored, tally }: Parts,
+  { db, stored, tally }: Dependencies,
   { database, name }: MongoCollection,
 ): Promise<CollectionDefinition | undefined> {
   if (stored === undefined) return undefined;

@@ -15,7 +15,7 @@ import { documentDigest } from "./document-digest.ts";
 import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
 import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
 import type { CollectionDefinition } from "./mongo-definitions.ts";
-import { SortedLines } from "./sorted-lines.ts";
+import { ExternalLineSorter } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export function isTimeseries({ options }: CollectionDefinition): boolean {
@@ -59,7 +59,7 @@ export async function* measurementsOf(
   collection: MongoCollection,
   tally: TransferTally,
 ): AsyncGenerator<DocumentWithPosition, void> {
-  const lines = new SortedLines();
+  const lines = new ExternalLineSorter();
   const timeField = timeFieldOf(collection);
   let shared = 0;
   let missing = 0;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ndjsonSource } from "./ndjson-source.ts";
+import { openNdjsonSource } from "./ndjson-source.ts";
 
-test("ndjsonSource() keeps digits in points that documents would lose", async () => {
+test("openNdjsonSource() keeps digits in points that documents would lose", async () => {
   const date = "2024-01-31T10:00:00.000001Z";
   const inText = `{"$date":"${date}"}`;
   const json = `{"d":${inText},"u":18446744073709551615,"s":${JSON.stringify(inText)}}`;
@@ -12,7 +12,7 @@ test("ndjsonSource() keeps digits in points that documents would lose", async ()
     };
     const counts: string[] = [];
     const values: unknown[] = [];
-    const source = ndjsonSource(text, { isSeries });
+    const source = openNdjsonSource(text, { isSeries });
     for await (const rows of source.read((_, what) => counts.push(what))) {
       for (const row of rows) values.push(...("document" in row ? row.document.values() : []));
     }

@@ -6,7 +6,7 @@ import { Decimal128 } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { needsUint64 } from "./cell-numbers.ts";
 import { cellForMessage } from "./conversions.ts";
-import type { CountConversion } from "./conversions.ts";
+import type { ConversionCallback } from "./conversions.ts";
 import {
   findSubMillisecondDates,
   findDuplicateMember,
@@ -22,7 +22,7 @@ const LINE_CHARACTERS_MAX = 32 * 1024 * 1024;
  * Opens NDJSON input as a source of rows. Each call of `text` must read the input from its
  * beginning.
  */
-export function ndjsonSource(
+export function openNdjsonSource(
   text: () => AsyncIterable<string>,
   { isSeries = false }: { readonly isSeries?: boolean } = {},
 ): RowSource {
@@ -41,7 +41,7 @@ export function ndjsonSource(
 function rowOf(
   json: string,
   line: number,
-  { count, isSeries }: { readonly count: CountConversion; readonly isSeries: boolean },
+  { count, isSeries }: { readonly count: ConversionCallback; readonly isSeries: boolean },
 ): SourceRow | RefusedRow | undefined {
   if (json === "") return undefined;
   if (line === 1 && json.startsWith("[")) {

@@ -8,7 +8,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { pluralize } from "./pluralize.ts";
 import { readBsonDocuments, findOplogFile } from "./mongo-collections.ts";
 import { isSkippedCollection } from "./mongo-internals.ts";
-import { sourceBytes } from "./source-bytes.ts";
+import { readSourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const REASON =
@@ -24,7 +24,7 @@ export async function reportUnappliedOplog(
   const path = await findOplogFile(folder);
   if (path === undefined) return;
   const counts = new Map<string, number>();
-  for await (const entry of readBsonDocuments(sourceBytes(path), "oplog.bson")) {
+  for await (const entry of readBsonDocuments(readSourceBytes(path), "oplog.bson")) {
     for (const place of writtenCollections((name) => readField(entry, name))) {
       const [database = "", ...parts] = place.split(".");
       // Strip the "system.buckets." prefix, under which the oplog lists writes to a time series.

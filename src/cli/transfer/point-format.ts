@@ -7,20 +7,20 @@ import { BsonDate, Decimal128, Double, isNumeric, ObjectId } from "../../bson/ty
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { NanosecondDate } from "./cell-dates.ts";
 import { fitsFloat } from "./cell-numbers.ts";
-import type { CountConversion } from "./conversions.ts";
-import { escapedKey, quotedField, stringWithSignedZero } from "./line-protocol.ts";
+import type { ConversionCallback } from "./conversions.ts";
+import { escapedKey, quoteStringField, stringWithSignedZero } from "./line-protocol.ts";
 import { isIntegerValue, timeOfRow } from "./row-times.ts";
 import type { TimeColumns } from "./row-times.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { PointField } from "./line-points.ts";
 
-export type FieldType = "tag" | FieldKind;
+export type PointColumnType = "tag" | FieldKind;
 
 const numberTypes: readonly string[] = ["float", "integer", "unsigned"];
 
 export interface PointLayout {
   readonly times: TimeColumns;
-  readonly types: ReadonlyMap<string, FieldType>;
+  readonly types: ReadonlyMap<string, PointColumnType>;
 }
 
 export interface Point {
@@ -34,7 +34,10 @@ export interface Point {
 /**
  * Returns a column type that can hold both `value` and values of type `known`. Text becomes a tag.
  */
-export function widenedType(known: FieldType | undefined, value: BsonValue): FieldType {
+export function widenColumnType(
+  known: PointColumnType | undefined,
+  value: BsonValue,
+): PointColumnType {
   const whole = typeof value === "bigint" && value > INT64_MAX ? "unsigned" : "integer";
   const number = isIntegerValue(value) ? whole : "float";
   const own = typeof value === "boolean" ? "boolean" : isNumeric(value) ? number : "tag";
@@ -44,7 +47,11 @@ export function widenedType(known: FieldType | undefined, value: BsonValue): Fie
 }
 
 /** Converts a row to a point. Throws INVALID_ARGUMENT if that is not possible. */
-export function pointOf(row: BsonDocument, layout: PointLayout, count: CountConversion): Point {
+export function rowToPoint(
+  row: BsonDocument,
+  layout: PointLayout,
+  count: ConversionCallback,
+): Point {
   const { times, types } = layout;
   const time = timeOfRow(row, times, count);
   const tags: [string, string][] = [];
@@ -84,10 +91,10 @@ export function tagsText(tags: readonly (readonly [string, string])[]): string {
     .join("");
 }
 
-export function fieldText(name: string, value: BsonValue, type: FieldType): string {
-  if (type === "string") return quotedField(plainText(value));
+export function fieldText(name: string, value: BsonValue, type: PointColumnType): string {
+  if (type === "string") return quoteStringField(plainText(value));
   if (type === "boolean" && typeof value === "boolean") return String(value);
-  if (type === "integer" && widenedType(undefined, value) === type) return `${String(value)}i`;
+  if (type === "integer" && widenColumnType(undefined, value) === type) return `${String(value)}i`;
   if (type === "unsigned" && isIntegerValue(value) && Number(value) >= 0)
     return `${String(value)}u`;
   if (type === "float" && isNumeric(value)) {

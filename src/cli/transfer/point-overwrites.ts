@@ -3,7 +3,7 @@
  * are sorted on disk, so the input may have any size and order.
  */
 import { pluralize } from "./pluralize.ts";
-import { sortableNumber, SortedLines } from "./sorted-lines.ts";
+import { sortableNumber, ExternalLineSorter } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** The placeholder line number for a point that is already on the server. */
@@ -43,7 +43,7 @@ export interface OverwriteCounts {
 }
 
 export class PointOverwriteDetector {
-  readonly #lines = new SortedLines();
+  readonly #lines = new ExternalLineSorter();
   /** The values of each field that could be a tag, up to DISTINCT_MAX. */
   readonly #distinct: ReadonlyMap<string, Set<string>>;
 

@@ -7,8 +7,12 @@ import { adjacentId, idText, parseId } from "../../models/keys/streams/stream-id
 import type { StreamId } from "../../models/keys/streams/stream-id.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import { bytesOfKey, KEY_PIECE_BYTES_MAX, KEY_PIECE_ELEMENTS_MAX } from "./redis-keys.ts";
-import type { RespCommand, RespLink } from "./resp-link.ts";
+import {
+  keyAndValueByteLength,
+  KEY_PIECE_BYTES_MAX,
+  KEY_PIECE_ELEMENTS_MAX,
+} from "./redis-keys.ts";
+import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
 
 /**
  * The first page is small because elements may be megabytes long. Their sizes determine the later
@@ -79,7 +83,7 @@ export function firstPageCommand(key: Buffer, type: string): RespCommand | undef
  * replaced.
  */
 export async function* readElements(
-  link: RespLink,
+  link: PipelinedRespClient,
   { key, type, first }: KeyWithFirstPage,
   now: () => number,
 ): AsyncGenerator<readonly ValuePart[], void> {
@@ -89,7 +93,7 @@ export async function* readElements(
     yield parts;
     if (next === undefined) break;
     const fitting = Math.ceil(
-      (KEY_PIECE_BYTES_MAX * (parts.length || 1)) / bytesOfKey({ key, parts }),
+      (KEY_PIECE_BYTES_MAX * (parts.length || 1)) / keyAndValueByteLength({ key, parts }),
     );
     page = { from: next, count: Math.min(fitting, KEY_PIECE_ELEMENTS_MAX) };
     reply = await ask(link, command(key, page));
@@ -101,7 +105,7 @@ export async function* readElements(
  * Yields the counters and consumer groups of a stream. Servers before Redis 7 have fewer counters.
  */
 async function* readGroups(
-  link: RespLink,
+  link: PipelinedRespClient,
   key: Buffer,
   now: () => number,
 ): AsyncGenerator<ValuePart[], void> {
@@ -146,14 +150,14 @@ function scanned(name: string, partsOf: (flat: readonly Buffer[]) => ValuePart[]
   };
 }
 
-async function ask(link: RespLink, command: RespCommand): Promise<RespReply> {
+async function ask(link: PipelinedRespClient, command: RespCommand): Promise<RespReply> {
   return nullIfDeleted(link, (await link.run([command]))[0] ?? null);
 }
 
 /**
  * Returns the reply, or null if the key or group no longer exists. Throws for other error replies.
  */
-function nullIfDeleted(link: RespLink, reply: RespReply): RespReply {
+function nullIfDeleted(link: PipelinedRespClient, reply: RespReply): RespReply {
   if (!(reply instanceof RespError)) return reply;
   if (/^(?:WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
   throw link.toError(reply);

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { nanosecondsOf, readPoints } from "./read-points.ts";
+import { rfc3339ToNanoseconds, readPoints } from "./read-points.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 
-test("nanosecondsOf() keeps every digit, also before 1970", () => {
+test("rfc3339ToNanoseconds() keeps every digit, also before 1970", () => {
   const cases = {
     "2023-11-14T22:13:20.000000001Z": "1700000000000000001",
     "2023-11-14T22:59:59.5Z": "1700002799500000000",
@@ -12,7 +12,8 @@ test("nanosecondsOf() keeps every digit, also before 1970", () => {
     "1970-01-01T00:00:00.000000007Z": "7",
     "1969-12-31T23:59:59.999999995Z": "-5",
   };
-  for (const [time, expected] of Object.entries(cases)) assert.equal(nanosecondsOf(time), expected);
+  for (const [time, expected] of Object.entries(cases))
+    assert.equal(rfc3339ToNanoseconds(time), expected);
 });
 
 test("readPoints() gives each value of a field with several types as it was written", async () => {

@@ -6,10 +6,10 @@
  * field has several types, each query therefore reads at most one shard group.
  */
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
-import { escapedKey, quotedField, stringWithSignedZero } from "./line-protocol.ts";
+import { escapedKey, quoteStringField, stringWithSignedZero } from "./line-protocol.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
 import {
-  allFieldTypes,
+  fetchAllFieldTypes,
   runInfluxQuery,
   preferredFieldKind,
   quotedName,
@@ -35,14 +35,14 @@ export async function* readPoints(
   link: TransferHttpClient,
   place: MeasurementInPolicy,
 ): AsyncGenerator<string[], void, undefined> {
-  const types = await allFieldTypes(link, place);
+  const types = await fetchAllFieldTypes(link, place);
   // A measurement without fields has no points in this retention policy.
   if (types.size === 0) return;
   if (!isMixed(types)) return yield* selectLines(link, { ...place, types }, "");
   for await (const { lines } of readPointsByTime(link, place, undefined)) yield lines;
 }
 
-export interface SpanOfPoints {
+export interface TimeRangePoints {
   readonly lines: string[];
   /**
    * The start of the current time range in nanoseconds. All earlier points have already been
@@ -59,8 +59,8 @@ export async function* readPointsByTime(
   link: TransferHttpClient,
   place: MeasurementInPolicy,
   since: bigint | undefined,
-): AsyncGenerator<SpanOfPoints, void, undefined> {
-  const types = await allFieldTypes(link, place);
+): AsyncGenerator<TimeRangePoints, void, undefined> {
+  const types = await fetchAllFieldTypes(link, place);
   if (types.size === 0) return;
   const stepNs = isMixed(types) ? await groupStep(link, place) : undefined;
   let spanNs = FIRST_SPAN_NS;
@@ -119,7 +119,7 @@ async function firstTime(
   const q = `SELECT *::field${casts.join("")} FROM ${sourceOf(place)}${where} LIMIT 1`;
   const [table] = await runInfluxQuery(link, q, place.database);
   const time = table?.values?.[0]?.[0];
-  return typeof time === "string" ? BigInt(nanosecondsOf(time)) : undefined;
+  return typeof time === "string" ? BigInt(rfc3339ToNanoseconds(time)) : undefined;
 }
 
 async function* selectLines(
@@ -198,13 +198,13 @@ function linesOf(
       if (value === null || value === undefined) continue;
       fields += `${fields === "" ? "" : ","}${names[at]}${fieldText(value, kinds[at])}`;
     }
-    if (fields !== "") lines.push(`${head}${fields} ${nanosecondsOf(String(row[0]))}`);
+    if (fields !== "") lines.push(`${head}${fields} ${rfc3339ToNanoseconds(String(row[0]))}`);
   }
   return lines;
 }
 
 function fieldText(value: unknown, kind: FieldKind | undefined): string {
-  if (typeof value === "string") return quotedField(value);
+  if (typeof value === "string") return quoteStringField(value);
   if (kind === "unsigned" && typeof value !== "boolean") return `${String(value)}u`;
   if (kind === "integer" && typeof value !== "boolean") return `${String(value)}i`;
   return stringWithSignedZero(value);
@@ -217,7 +217,7 @@ let hourSeconds = 0;
  * Converts a time such as 2024-01-31T10:00:00.123456789Z to Unix nanoseconds. The last hour is
  * cached, because consecutive points usually share it.
  */
-export function nanosecondsOf(time: string): string {
+export function rfc3339ToNanoseconds(time: string): string {
   const own = time.slice(0, 13);
   if (own !== hour) {
     hourSeconds = Date.parse(`${own}:00:00Z`) / 1000;

@@ -9,7 +9,7 @@ import { redis8StreamTypes, readStream } from "../../models/keys/rdb/read-stream
 import { valueReaders } from "../../models/keys/rdb/read-value.ts";
 import { appendOnlyFileError, RdbStreamReader } from "./rdb-bytes.ts";
 import { EXPIRING_HASH_DESCRIPTION, isWantedDatabase, keyForMessage } from "./redis-keys.ts";
-import type { DatabaseStart, UnsupportedKey, RedisKey } from "./redis-keys.ts";
+import type { DatabaseStartMarker, UnsupportedKey, RedisKey } from "./redis-keys.ts";
 
 /** Codes from this value up are opcodes, not value types. */
 const OPCODE_MIN = 0xf0;
@@ -43,7 +43,7 @@ export interface ReadRdbOptions {
 export async function* readRdb(
   parts: AsyncIterable<Buffer>,
   { wanted, onOther, onLibrary }: ReadRdbOptions,
-): AsyncGenerator<RedisKey | UnsupportedKey | DatabaseStart, void> {
+): AsyncGenerator<RedisKey | UnsupportedKey | DatabaseStartMarker, void> {
   const from = new RdbStreamReader(parts);
   const start = (await from.bytes(9)).toString("latin1");
   if (/^(?:\*\d+\r\n|#TS:)/.test(start)) throw appendOnlyFileError();

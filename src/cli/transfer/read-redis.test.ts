@@ -4,7 +4,7 @@ import { flatParts } from "../../../test/support/value-parts.ts";
 import { readRedis } from "./read-redis.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import type { RespCommand, RespLink } from "./resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
 
 const texts = (...words: readonly string[]): Buffer[] => words.map((word) => Buffer.from(word));
 
@@ -16,14 +16,14 @@ async function read(
   const replyTo = (command: RespCommand) => {
     return replies[command.join(" ")] ?? replies[command.slice(0, 3).join(" ")] ?? null;
   };
-  const link: Pick<RespLink, "request" | "run" | "toError"> = {
+  const link: Pick<PipelinedRespClient, "request" | "run" | "toError"> = {
     request: async (command) => replyTo(command),
     run: async (commands) => commands.map(replyTo),
     toError: ({ message }) => assert.fail(message),
   };
   const found: string[] = [];
   const scan = { now: () => 1_000, from: "7", hasExpiringFields };
-  for await (const { cursor, keys } of readRedis(link as RespLink, scan)) {
+  for await (const { cursor, keys } of readRedis(link as PipelinedRespClient, scan)) {
     for await (const key of keys) {
       const rest = "kind" in key ? [key.kind] : [flatParts(key.parts), key.expiresAt, key.isMore];
       found.push([cursor, key.key, ...rest].join(" ").trim());

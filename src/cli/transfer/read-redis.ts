@@ -2,7 +2,7 @@
 import { firstPageCommand, readElements } from "./read-elements.ts";
 import type { KeyWithFirstPage } from "./read-elements.ts";
 import {
-  bytesOfKey,
+  keyAndValueByteLength,
   EXPIRING_HASH_DESCRIPTION,
   KEY_PIECE_BYTES_MAX,
   KEY_PIECE_ELEMENTS_MAX,
@@ -10,7 +10,7 @@ import {
 import type { RedisKey, RedisKeys } from "./redis-keys.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import type { RespCommand, RespLink } from "./resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
 
 const KEYS = 500;
 /** The approximate total size of the string values that are read in one batch. */
@@ -32,7 +32,7 @@ export interface KeyScanOptions {
 }
 
 export async function* readRedis(
-  link: RespLink,
+  link: PipelinedRespClient,
   scan: KeyScanOptions,
 ): AsyncGenerator<KeysPage, void, undefined> {
   let cursor = scan.from ?? "0";
@@ -43,7 +43,11 @@ export async function* readRedis(
   } while (cursor !== "0");
 }
 
-async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeyScanOptions): RedisKeys {
+async function* readPage(
+  link: PipelinedRespClient,
+  keys: readonly Buffer[],
+  scan: KeyScanOptions,
+): RedisKeys {
   // STRLEN returns an error for other types, which counts as size 0.
   const sizes = await link.run(keys.map((key) => ["STRLEN", key]));
   let first = 0;
@@ -57,7 +61,11 @@ async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeyScanO
   }
 }
 
-async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeyScanOptions): RedisKeys {
+async function* readKeys(
+  link: PipelinedRespClient,
+  keys: readonly Buffer[],
+  scan: KeyScanOptions,
+): RedisKeys {
   const askedAt = scan.now();
   // Throw on error replies, so that a permission error is not mistaken for an unknown type.
   const facts = await allReplies(
@@ -91,7 +99,7 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeyScanO
 
 /** Yields the pieces of a key. Small pages are merged, so that a small key is a single piece. */
 async function* readKey(
-  link: RespLink,
+  link: PipelinedRespClient,
   begun: KeyWithFirstPage & { readonly expiresAt?: number | undefined },
   { now }: KeyScanOptions,
 ): AsyncGenerator<RedisKey, void> {
@@ -100,7 +108,8 @@ async function* readKey(
     const { length } = piece.parts;
     if (
       length > 0 &&
-      (length + page.length > KEY_PIECE_ELEMENTS_MAX || bytesOfKey(piece) >= KEY_PIECE_BYTES_MAX)
+      (length + page.length > KEY_PIECE_ELEMENTS_MAX ||
+        keyAndValueByteLength(piece) >= KEY_PIECE_BYTES_MAX)
     ) {
       yield piece;
       piece = { ...piece, parts: page, isMore: true };
@@ -111,7 +120,7 @@ async function* readKey(
 
 /** Runs the commands and returns their replies. Throws the first error reply. */
 async function allReplies(
-  link: RespLink,
+  link: PipelinedRespClient,
   commands: readonly RespCommand[],
 ): Promise<readonly RespReply[]> {
   const replies = commands.length === 0 ? [] : await link.run(commands);
@@ -124,7 +133,10 @@ async function allReplies(
  * Returns the exact expiry time of each key. The map is empty before Redis 7, which lacks
  * PEXPIRETIME.
  */
-async function expiryTimes(link: RespLink, keys: readonly Buffer[]): Promise<Map<Buffer, number>> {
+async function expiryTimes(
+  link: PipelinedRespClient,
+  keys: readonly Buffer[],
+): Promise<Map<Buffer, number>> {
   const times = new Map<Buffer, number>();
   const replies = keys.length === 0 ? [] : await link.run(keys.map((key) => ["PEXPIRETIME", key]));
   for (const [at, key] of keys.entries()) {
@@ -139,7 +151,7 @@ async function expiryTimes(link: RespLink, keys: readonly Buffer[]): Promise<Map
  * any of it is copied.
  */
 async function withExpiringFields(
-  link: RespLink,
+  link: PipelinedRespClient,
   hashes: readonly KeyWithFirstPage[],
   scan: KeyScanOptions,
 ): Promise<ReadonlySet<Buffer>> {

@@ -17,7 +17,7 @@ import { exportRedis } from "./export-redis.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import { importRedis } from "./import-redis.ts";
 import { readRdb } from "./read-rdb.ts";
-import { RespLink } from "./resp-link.ts";
+import { PipelinedRespClient } from "./resp-link.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 
 async function redis(t: TestContext, flags: readonly string[] = []) {
@@ -25,7 +25,7 @@ async function redis(t: TestContext, flags: readonly string[] = []) {
   const port = await startRedisServer(t, folder, flags);
   t.after(() => rmSync(folder, { recursive: true }));
   if (port === undefined) return undefined;
-  const link = await RespLink.open({ host: "127.0.0.1", port });
+  const link = await PipelinedRespClient.open({ host: "127.0.0.1", port });
   t.after(() => link.close());
   return { folder, port, link };
 }
@@ -70,7 +70,7 @@ test("readRdb() reads a real dump at every boundary of lengths and integers", as
 });
 
 test("keys and queues move to and from all primaries of a Redis Cluster", async (t) => {
-  const links: RespLink[] = [];
+  const links: PipelinedRespClient[] = [];
   let url = "";
   for (const [from, to] of [
     [0, 5460],
@@ -86,7 +86,10 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
     url = `redis://127.0.0.1:${node.port}`;
   }
   const { http: server, resp } = await startInProcessServer(t);
-  const own = await RespLink.open({ host: "127.0.0.1", port: Number(resp.split(":")[1]) });
+  const own = await PipelinedRespClient.open({
+    host: "127.0.0.1",
+    port: Number(resp.split(":")[1]),
+  });
   await own.run(
     Array.from({ length: 2400 }, (_, at) => {
       return at < 9 ? ["XGROUP", "CREATE", `k${at}`, "g", 0, "MKSTREAM"] : ["SET", `k${at}`, at];

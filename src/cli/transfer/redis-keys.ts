@@ -26,7 +26,7 @@ export interface UnsupportedKey {
 }
 
 /** A marker that says which numbered database the following keys belong to. */
-export interface DatabaseStart {
+export interface DatabaseStartMarker {
   readonly database: number;
 }
 
@@ -44,7 +44,7 @@ export const EXPIRING_HASH_DESCRIPTION = "a hash with fields that expire";
  * The note for a source with Redis function libraries. They are not copied, because they would
  * replace those of the whole target server.
  */
-export const LIBRARIES_NOT_COPIED =
+export const LIBRARIES_NOT_COPIED_NOTE =
   "Function libraries were not copied: use FUNCTION DUMP and FUNCTION RESTORE";
 
 export type RedisKeys = AsyncIterable<RedisKey | UnsupportedKey>;
@@ -59,7 +59,7 @@ export function keyForMessage(key: Buffer): string {
   return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
 }
 
-export function bytesOfKey({ key, parts }: Pick<RedisKey, "key" | "parts">): number {
+export function keyAndValueByteLength({ key, parts }: Pick<RedisKey, "key" | "parts">): number {
   return parts.reduce((sum, part) => sum + bytesOfPart(part), key.length);
 }
 

@@ -6,7 +6,7 @@ import {
   DATABASE_COUNT,
 } from "../../models/namespaces/databases.ts";
 import { urlWithoutCredentials, parseServerUrl } from "../http-target.ts";
-import { RespLink } from "./resp-link.ts";
+import { PipelinedRespClient } from "./resp-link.ts";
 import type { RespEndpoint } from "./resp-link.ts";
 import { serverLogin, serverUrl } from "./transfer-http-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
@@ -48,13 +48,13 @@ export function renumberedDatabaseNote(from: number, to: number): string {
   return `Database ${from} goes into database ${to}; ${other} selects another one in CronosDB`;
 }
 
-export async function openRedis(url: string, db?: string): Promise<RespLink> {
+export async function openRedis(url: string, db?: string): Promise<PipelinedRespClient> {
   if (!isRedisUrl(url)) {
     const text = `Invalid url ${urlWithoutCredentials(url)}: expected redis://host:6379`;
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   const database = redisDatabaseNumber(url, db);
-  const link = await RespLink.open(respEndpointOf(parseServerUrl(url), 6379));
+  const link = await PipelinedRespClient.open(respEndpointOf(parseServerUrl(url), 6379));
   if (database > 0) await link.requestOrClose(["SELECT", database]);
   return link;
 }
@@ -63,13 +63,18 @@ export async function openRedis(url: string, db?: string): Promise<RespLink> {
 export async function openCronosRespClient(
   given: RedisTransferFlags,
   { createsNamespace }: { readonly createsNamespace: boolean },
-): Promise<RespLink> {
+): Promise<PipelinedRespClient> {
   const http = parseServerUrl(serverUrl(given));
   const url = parseServerUrl(given.resp ?? `${http.protocol}//${http.hostname}:5484`);
   const { user, password } = serverLogin(given) ?? {};
   const { namespace } = given;
   const isTls = http.protocol === "https:";
-  const link = await RespLink.open({ ...respEndpointOf(url, 5484), isTls, user, password });
+  const link = await PipelinedRespClient.open({
+    ...respEndpointOf(url, 5484),
+    isTls,
+    user,
+    password,
+  });
   if (namespace === undefined) return link;
   // Ignore errors, because the namespace may already exist. NAMESPACE USE reports any other
   // problem.

@@ -1,11 +1,11 @@
 /** Manages the connections to a Redis server, or to all primaries of a Redis Cluster. */
 import { must } from "../../base/assert.ts";
-import { keySlot, SLOT_COUNT } from "../../base/crc16.ts";
+import { hashSlotOfKey, HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import { parseServerUrl } from "../http-target.ts";
 import { openRedis, respEndpointOf } from "./redis-links.ts";
 import { RespError } from "../reply-reader.ts";
-import { RespLink } from "./resp-link.ts";
+import { PipelinedRespClient } from "./resp-link.ts";
 import type { RespReply } from "../reply-reader.ts";
 import type { RespCommand } from "./resp-link.ts";
 
@@ -17,13 +17,13 @@ interface SlotRange {
 }
 
 export class RedisNodes {
-  readonly primaries: RespLink[] = [];
+  readonly primaries: PipelinedRespClient[] = [];
   /** The assignment of hash slots to nodes as JSON, or "" for a standalone server. */
   layout = "";
-  readonly #seed: RespLink;
-  readonly #bySlot: RespLink[] = [];
+  readonly #seed: PipelinedRespClient;
+  readonly #bySlot: PipelinedRespClient[] = [];
 
-  private constructor(seed: RespLink) {
+  private constructor(seed: PipelinedRespClient) {
     this.#seed = seed;
   }
 
@@ -39,9 +39,9 @@ export class RedisNodes {
     }
   }
 
-  linkOf(key: Buffer | string): RespLink {
+  linkOf(key: Buffer | string): PipelinedRespClient {
     if (this.layout === "") return this.#seed;
-    return must(this.#bySlot[keySlot(typeof key === "string" ? Buffer.from(key) : key)]);
+    return must(this.#bySlot[hashSlotOfKey(typeof key === "string" ? Buffer.from(key) : key)]);
   }
 
   /**
@@ -81,19 +81,19 @@ export class RedisNodes {
     const ranges = await slotRanges(this.#seed);
     if (ranges === undefined) return void this.primaries.push(this.#seed);
     const count = ranges.reduce((sum, { from, to }) => sum + to - from + 1, 0);
-    if (count !== SLOT_COUNT) {
-      const text = `The Redis Cluster serves ${count} slots: expected all ${SLOT_COUNT}`;
+    if (count !== HASH_SLOT_COUNT) {
+      const text = `The Redis Cluster serves ${count} slots: expected all ${HASH_SLOT_COUNT}`;
       throw new CronosError("UNAVAILABLE", text);
     }
     this.layout = JSON.stringify(ranges);
     const seed = respEndpointOf(parseServerUrl(url), 6379);
-    const links = new Map<string, RespLink>();
+    const links = new Map<string, PipelinedRespClient>();
     for (const { from, to, host, port } of ranges) {
       let link = links.get(`${host}:${port}`);
       if (link === undefined) {
         // Fall back to the first node's host, because a node that does not know its address reports
         // none.
-        link = await RespLink.open({ ...seed, host: host || seed.host, port });
+        link = await PipelinedRespClient.open({ ...seed, host: host || seed.host, port });
         links.set(`${host}:${port}`, link);
         this.primaries.push(link);
       }
@@ -103,7 +103,7 @@ export class RedisNodes {
 }
 
 /** Returns the cluster's slot ranges, or undefined if the server is not part of a cluster. */
-async function slotRanges(link: RespLink): Promise<SlotRange[] | undefined> {
+async function slotRanges(link: PipelinedRespClient): Promise<SlotRange[] | undefined> {
   const [about, slots] = await link.run([
     ["INFO", "cluster"],
     ["CLUSTER", "SLOTS"],

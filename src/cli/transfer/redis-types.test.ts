@@ -12,7 +12,7 @@ import { startInProcessServer } from "../../../test/support/in-process-server.ts
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openRedis } from "./redis-links.ts";
-import type { RespLink } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
 
 function newFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-types-"));
@@ -20,13 +20,13 @@ function newFolder(t: TestContext): string {
   return folder;
 }
 
-async function linkTo(t: TestContext, url: string): Promise<RespLink> {
+async function linkTo(t: TestContext, url: string): Promise<PipelinedRespClient> {
   const link = await openRedis(url);
   t.after(() => link.close());
   return link;
 }
 
-async function inBoth(link: RespLink, run: typeof writeAllTypes | typeof readAllTypes) {
+async function inBoth(link: PipelinedRespClient, run: typeof writeAllTypes | typeof readAllTypes) {
   const results: unknown[] = [];
   for (const [database, size] of [
     [3, 5],

@@ -4,7 +4,7 @@
  */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
-import { sourceBytes, gunzipIfNeeded } from "./source-bytes.ts";
+import { readSourceBytes, gunzipIfNeeded } from "./source-bytes.ts";
 import { TemporaryFile } from "./temporary-file.ts";
 
 const PART_BYTES = 256 * 1024;
@@ -18,14 +18,14 @@ export interface RepeatableInput {
  * Opens a file, or standard input for `-`, for several passes. `onRead` receives the progress of
  * each pass, from 0 to 1.
  */
-export async function repeatableInput(
+export async function openRepeatableInput(
   file: string,
   onRead: (share: number) => void,
 ): Promise<RepeatableInput> {
-  // If stat() fails, sourceBytes() reports the error.
+  // If stat() fails, readSourceBytes() reports the error.
   const found = file === "-" ? undefined : await stat(file).catch(() => undefined);
   if (found === undefined || !found.isFile() || found.size === 0) {
-    return spooled(sourceBytes(file), onRead);
+    return spooled(readSourceBytes(file), onRead);
   }
   const { size } = found;
   async function* read(): AsyncGenerator<Buffer, void, undefined> {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
-import { RespLink } from "./resp-link.ts";
+import { PipelinedRespClient } from "./resp-link.ts";
 import type { RespReply } from "../reply-reader.ts";
 
 const { reply } = fc.letrec<{ reply: RespReply }>((tie) => ({
@@ -24,12 +24,12 @@ function encoded(value: RespReply): string {
   return value === null ? "$-1\r\n" : `:${Number(value)}\r\n`;
 }
 
-test("RespLink reads nested replies in parts of any size", async (t) => {
+test("PipelinedRespClient reads nested replies in parts of any size", async (t) => {
   const server = createServer({ noDelay: true }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const accepted = once(server, "connection");
   const { port } = server.address() as AddressInfo;
-  const link = await RespLink.open({ host: "127.0.0.1", port });
+  const link = await PipelinedRespClient.open({ host: "127.0.0.1", port });
   const [socket] = (await accepted) as [Socket];
   socket.on("error", () => {}).resume();
   t.after(() => {

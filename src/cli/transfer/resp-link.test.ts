@@ -5,11 +5,11 @@ import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { CertificateAuthority } from "../../../test/support/certificates.ts";
 import { RespError } from "../reply-reader.ts";
-import { RespLink } from "./resp-link.ts";
+import { PipelinedRespClient } from "./resp-link.ts";
 
 const answer = "+OK\r\n:7\r\n$-1\r\n$5\r\na\r\nbc\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n-ERR no\r\n";
 
-test("RespLink reads replies however they are split, and reports a lost connection", async () => {
+test("PipelinedRespClient reads replies however they are split, and reports a lost connection", async () => {
   let asked = "";
   const server = createServer((socket) => {
     socket.setNoDelay(true);
@@ -27,7 +27,7 @@ test("RespLink reads replies however they are split, and reports a lost connecti
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
-  const link = await RespLink.open({ host: "127.0.0.1", port, password: "p" });
+  const link = await PipelinedRespClient.open({ host: "127.0.0.1", port, password: "p" });
   const replies = await link.run(Array.from({ length: 6 }, () => ["GET", "é"]));
   const text = Buffer.from("a\r\nbc");
   const nothing = null;
@@ -37,10 +37,13 @@ test("RespLink reads replies however they are split, and reports a lost connecti
   await assert.rejects(link.request(["QUIT"]), /127.0.0.1:\d+ is lost: the connection was closed/);
   link.close();
   server.close();
-  await assert.rejects(RespLink.open({ host: "127.0.0.1", port }), /No Redis protocol at 127/);
+  await assert.rejects(
+    PipelinedRespClient.open({ host: "127.0.0.1", port }),
+    /No Redis protocol at 127/,
+  );
 });
 
-test("RespLink sends a host name as the TLS server name, and never an IP address", async (t) => {
+test("PipelinedRespClient sends a host name as the TLS server name, and never an IP address", async (t) => {
   const names: string[] = [];
   const server = createTlsServer({
     ...new CertificateAuthority().issue(),
@@ -54,7 +57,7 @@ test("RespLink sends a host name as the TLS server name, and never an IP address
   const { port } = server.address() as AddressInfo;
   for (const host of ["127.0.0.1", "localhost"]) {
     // The handshake gets as far as the certificate, whose authority is unknown.
-    await assert.rejects(RespLink.open({ host, port, isTls: true }), /unable to verify/);
+    await assert.rejects(PipelinedRespClient.open({ host, port, isTls: true }), /unable to verify/);
   }
   assert.deepEqual(names, ["localhost"]);
 });

@@ -30,7 +30,7 @@ interface LinkOptions {
   readonly signal?: AbortSignal;
 }
 
-export class RespLink {
+export class PipelinedRespClient {
   readonly #socket: Socket;
   readonly #displayAddress: string;
   readonly #reader: ReplyReader;
@@ -57,12 +57,12 @@ export class RespLink {
   static async open(
     { host, port, isTls, user, password }: RespEndpoint,
     { isRaw = false, signal }: LinkOptions = {},
-  ): Promise<RespLink> {
+  ): Promise<PipelinedRespClient> {
     const tls = isTls === true ? await import("node:tls") : undefined;
     // Send a server name (SNI) only for host names, because TLS does not allow an IP address there.
     const name = isIP(host) === 0 ? { servername: host } : {};
     const socket = tls?.connect({ host, port, ...name }) ?? connect({ host, port });
-    const link = new RespLink(socket, `${host}:${port}`, isRaw);
+    const link = new PipelinedRespClient(socket, `${host}:${port}`, isRaw);
     const timer = setTimeout(() => socket.destroy(new Error("no answer")), CONNECT_MS_MAX);
     try {
       await once(socket, tls === undefined ? "connect" : "secureConnect", { signal });

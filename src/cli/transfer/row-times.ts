@@ -18,7 +18,7 @@ import {
 } from "./cell-dates.ts";
 import type { CellDate, DateParseOptions, Instant } from "./cell-dates.ts";
 import { ignoreConversion } from "./conversions.ts";
-import type { CountConversion } from "./conversions.ts";
+import type { ConversionCallback } from "./conversions.ts";
 import { isSpreadsheetDayNumber } from "./csv-columns.ts";
 
 const TIME_MAX = 2n ** 63n - 2n;
@@ -214,7 +214,7 @@ function clockOf(value: BsonValue): CellDate | undefined {
 }
 
 /** Converts a Unix time to nanoseconds, inferring its unit from its magnitude. */
-function unixTime(name: string, given: BsonValue, count: CountConversion): bigint {
+function unixTime(name: string, given: BsonValue, count: ConversionCallback): bigint {
   const text = numberText(given);
   if (isSpreadsheetDayNumber(Number(text))) {
     const how = `if that is the day of a spreadsheet, say --types '${name}=date'`;

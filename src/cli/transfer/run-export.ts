@@ -10,7 +10,7 @@ import { withOutput } from "./output.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
 import { reportSetTypeLosses } from "./set-type-losses.ts";
-import { subscriptionsOf } from "./subscriptions.ts";
+import { fetchSubscriptionLabels } from "./subscriptions.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface ExportFlags extends ServerConnectionOptions {
@@ -31,7 +31,9 @@ export async function runExport(
 ): Promise<void> {
   const { format, bucket, namespace, filter, query, db: database } = given;
   const link = new TransferHttpClient(given);
-  for (const place of format === "influx" ? await subscriptionsOf(link, database, tally) : []) {
+  for (const place of format === "influx"
+    ? await fetchSubscriptionLabels(link, database, tally)
+    : []) {
     tally.note(`Left out: ${place}`);
   }
   if (format === "influx" && /^https?:\/\//.test(file)) {

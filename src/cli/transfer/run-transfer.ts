@@ -5,7 +5,7 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { exitCodes } from "../../server/exit-codes.ts";
 import { exitOnSignal } from "../exit-on-signal.ts";
 import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
-import type { CheckpointParts, ImportRun } from "./checkpoint-file.ts";
+import type { CheckpointDependencies, ImportRun } from "./checkpoint-file.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 import { terminalProgress, TransferTally } from "./transfer-tally.ts";
 import { noteUncheckedLimits } from "./unchecked-limits.ts";
@@ -47,7 +47,7 @@ export function runTransfer(
 export async function runImport(
   about: ImportRun & Transfer,
   run: Run,
-  parts: CheckpointParts & { readonly tell: Print } = defaultParts(),
+  parts: CheckpointDependencies & { readonly tell: Print } = defaultParts(),
 ): Promise<number> {
   const { what, source, given } = about;
   const { tell } = parts;

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ndjsonSource } from "./ndjson-source.ts";
+import { openNdjsonSource } from "./ndjson-source.ts";
 import { inferPointLayout } from "./series-plan.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("inferPointLayout() chooses the types from all rows", async () => {
-  const source = ndjsonSource(async function* () {
+  const source = openNdjsonSource(async function* () {
     yield `${'{"time":1700000000,"v":1}\n'.repeat(2000)}{"time":1700000000,"v":1.5,"host":"a"}`;
   });
   const place = { database: "d", measurement: "m" };

@@ -10,8 +10,8 @@ import { CountingCheckpoint } from "./checkpoint.ts";
 import { ignoreConversion } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import type { ColumnType } from "./csv-columns.ts";
-import { pointOf, widenedType } from "./point-format.ts";
-import type { FieldType, Point, PointLayout } from "./point-format.ts";
+import { rowToPoint, widenColumnType } from "./point-format.ts";
+import type { PointColumnType, Point, PointLayout } from "./point-format.ts";
 import { PointOverwriteDetector } from "./point-overwrites.ts";
 import { isIntegerValue, detectTimeColumns } from "./row-times.ts";
 import type { MeasurementRef } from "./series-schema.ts";
@@ -21,7 +21,7 @@ import {
   addStoredPoints,
   comparableFields,
   comparableSeriesKey,
-  TimeSpan,
+  PointTimeRange,
 } from "./stored-points.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import type { MeasurementRules } from "./write-rules.ts";
@@ -35,12 +35,12 @@ export interface SeriesTarget extends MeasurementRef {
   readonly zone?: TimeZone | undefined;
   readonly types: ReadonlyMap<string, ColumnType>;
   /** The tags and fields that the measurement has already. */
-  readonly stored: ReadonlyMap<string, FieldType>;
+  readonly stored: ReadonlyMap<string, PointColumnType>;
   readonly isAllText?: boolean | undefined;
   readonly isDryRun: boolean;
 }
 
-export interface SeriesImport {
+export interface SeriesImportContext {
   readonly link: TransferHttpClient;
   readonly source: RowSource;
   readonly target: SeriesTarget;
@@ -60,14 +60,14 @@ async function* readable(source: RowSource): AsyncGenerator<SourceRow[], void, u
 export async function inferPointLayout({
   source,
   target,
-}: SeriesImport): Promise<PointLayout | undefined> {
+}: SeriesImportContext): Promise<PointLayout | undefined> {
   const fixed = new Map(target.stored);
   for (const [name, type] of target.types) {
     if (type === "decimal") throw usageError(`Invalid --types ${name}=decimal: points have floats`);
     if (type !== "date") fixed.set(name, type === "text" ? "string" : type);
   }
   const sample: BsonDocument[] = [];
-  const guessed = new Map<string, FieldType>();
+  const guessed = new Map<string, PointColumnType>();
   const negative = new Set<string>();
   for await (const rows of readable(source)) {
     for (const { document } of rows) {
@@ -76,7 +76,7 @@ export async function inferPointLayout({
         // Also sample a row that has a column's first value, because the first rows may leave it
         // empty.
         isSampled ||= value !== null && sample.length < 2 * SAMPLE_ROWS && !guessed.has(name);
-        if (value !== null) guessed.set(name, widenedType(guessed.get(name), value));
+        if (value !== null) guessed.set(name, widenColumnType(guessed.get(name), value));
         if (isIntegerValue(value) && Number(value) < 0) negative.add(name);
       }
       if (isSampled) sample.push(document);
@@ -87,7 +87,7 @@ export async function inferPointLayout({
   const isInteger = (name: string) => target.types.get(name) === "integer";
   const found = detectTimeColumns(sample, target.time, { others, isInteger, zone: target.zone });
   const form = source.columns.get(found.time)?.form ?? { zone: target.zone };
-  const types = new Map<string, FieldType>();
+  const types = new Map<string, PointColumnType>();
   for (const [name, type] of guessed) {
     if (name === found.time || name === found.clock) continue;
     const column = source.columns.get(name);
@@ -105,7 +105,7 @@ export async function inferPointLayout({
  * the import. Rows stored by an interrupted run are not counted.
  */
 export async function checkOverwrites(
-  job: SeriesImport,
+  job: SeriesImportContext,
   layout: PointLayout,
   rules: MeasurementRules,
 ): Promise<number> {
@@ -117,7 +117,7 @@ export async function checkOverwrites(
   const overwrites = new PointOverwriteDetector(isResumed ? [] : candidates);
   const place = { ...target, policy: rules.policy };
   try {
-    const span = new TimeSpan();
+    const span = new PointTimeRange();
     const part = new CountingCheckpoint(tally.checkpoint, ROWS_CHECKPOINT_KEY);
     for await (const rows of readable(source)) {
       for (const { document, line } of rows) {
@@ -152,7 +152,7 @@ function pointIfValid(
   rules: MeasurementRules,
 ): Point | undefined {
   try {
-    const point = pointOf(document, layout, ignoreConversion);
+    const point = rowToPoint(document, layout, ignoreConversion);
     return rules.refusal(toEpochSeconds(point.time), point.fields) === undefined
       ? point
       : undefined;

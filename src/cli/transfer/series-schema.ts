@@ -54,7 +54,7 @@ export async function queryRows(link: TransferHttpClient, q: string): Promise<st
  * Returns `wanted`, or all databases except _internal if it is undefined. Throws NOT_FOUND if
  * `wanted` does not exist.
  */
-export async function chosenDatabases(
+export async function resolveDatabaseNames(
   link: TransferHttpClient,
   wanted: string | undefined,
 ): Promise<string[]> {
@@ -69,7 +69,7 @@ export async function chosenDatabases(
  * Builds CREATE DATABASE from rows of SHOW RETENTION POLICIES. It names a policy if the plain
  * statement would add an unwanted "autogen".
  */
-export function databaseStatement(database: string, policies: readonly string[][]): string {
+export function createDatabaseStatement(database: string, policies: readonly string[][]): string {
   const plain = `CREATE DATABASE ${quotedName(database)}`;
   const policy = policies.find(([, , , , isDefault]) => isDefault === "true") ?? policies[0];
   if (policy === undefined || policies.some(([name]) => name === "autogen")) return plain;
@@ -100,7 +100,10 @@ export function quotedName(name: string): string {
  * Returns the measurement's tag keys, or an empty list if the database or measurement does not
  * exist.
  */
-export async function tagKeys(link: TransferHttpClient, place: MeasurementRef): Promise<string[]> {
+export async function fetchTagKeys(
+  link: TransferHttpClient,
+  place: MeasurementRef,
+): Promise<string[]> {
   if (!(await listDatabases(link)).includes(place.database)) return [];
   const [table] = await runInfluxQuery(link, showOf("TAG", place), place.database);
   return (table?.values ?? []).map(([name]) => String(name));
@@ -110,11 +113,11 @@ export async function tagKeys(link: TransferHttpClient, place: MeasurementRef): 
  * Returns one type per field. As in queries, a field with several types gets the first in
  * `fieldKinds`.
  */
-export async function fieldTypes(
+export async function fetchFieldTypes(
   link: TransferHttpClient,
   place: MeasurementRef,
 ): Promise<Map<string, FieldKind>> {
-  const all = await allFieldTypes(link, place);
+  const all = await fetchAllFieldTypes(link, place);
   return new Map(Array.from(all, ([name, kinds]) => [name, preferredFieldKind(kinds)]));
 }
 
@@ -123,7 +126,7 @@ export function preferredFieldKind(kinds: readonly FieldKind[]): FieldKind {
 }
 
 /** Returns all types of each field, which can differ between shard groups. */
-export async function allFieldTypes(
+export async function fetchAllFieldTypes(
   link: TransferHttpClient,
   place: MeasurementRef,
 ): Promise<Map<string, FieldKind[]>> {

@@ -5,15 +5,21 @@
 import { toCronosError } from "../../base/errors.ts";
 import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
-import type { CountConversion } from "./conversions.ts";
+import type { ConversionCallback } from "./conversions.ts";
 import { escapedMeasurement } from "./line-protocol.ts";
 import { PipelinedSender } from "./pipelined-sender.ts";
-import { pointOf } from "./point-format.ts";
-import type { FieldType, PointLayout } from "./point-format.ts";
+import { rowToPoint } from "./point-format.ts";
+import type { PointColumnType, PointLayout } from "./point-format.ts";
 import { PointSink } from "./point-sink.ts";
 import { ROWS_CHECKPOINT_KEY } from "./series-plan.ts";
-import type { SeriesImport } from "./series-plan.ts";
-import { runInfluxQuery, listDatabases, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
+import type { SeriesImportContext } from "./series-plan.ts";
+import {
+  runInfluxQuery,
+  listDatabases,
+  fetchFieldTypes,
+  quotedName,
+  fetchTagKeys,
+} from "./series-schema.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { SourceRow } from "./source-rows.ts";
@@ -23,12 +29,12 @@ const LINES_MAX = 20_000;
 const CHARACTERS_MAX = 4 * 1024 * 1024;
 
 /** The tags and fields that a measurement has. */
-export async function storedTypes(
+export async function fetchStoredColumnTypes(
   link: TransferHttpClient,
   place: MeasurementRef,
-): Promise<Map<string, FieldType>> {
-  const tags = (await tagKeys(link, place)).map((name) => [name, "tag"] as const);
-  return new Map<string, FieldType>([...tags, ...(await fieldTypes(link, place))]);
+): Promise<Map<string, PointColumnType>> {
+  const tags = (await fetchTagKeys(link, place)).map((name) => [name, "tag"] as const);
+  return new Map<string, PointColumnType>([...tags, ...(await fetchFieldTypes(link, place))]);
 }
 
 interface SeriesPlan {
@@ -37,14 +43,14 @@ interface SeriesPlan {
 }
 
 export class SeriesSink {
-  readonly #job: SeriesImport & SeriesPlan;
-  readonly #count: CountConversion;
+  readonly #job: SeriesImportContext & SeriesPlan;
+  readonly #count: ConversionCallback;
   readonly #ahead = new PipelinedSender();
   readonly #part: CountingCheckpoint;
   #batch: { readonly text: string; readonly line: number }[] = [];
   #characters = 0;
 
-  constructor(job: SeriesImport & SeriesPlan, count: CountConversion) {
+  constructor(job: SeriesImportContext & SeriesPlan, count: ConversionCallback) {
     this.#job = job;
     this.#count = count;
     this.#part = new CountingCheckpoint(job.tally.checkpoint, ROWS_CHECKPOINT_KEY);
@@ -60,7 +66,7 @@ export class SeriesSink {
     const { target, tally, layout, rules } = this.#job;
     if (document.size > 0 && this.#part.skips()) return;
     try {
-      const point = pointOf(document, layout, this.#count);
+      const point = rowToPoint(document, layout, this.#count);
       const { time, fields } = point;
       const reason = target.isDryRun ? rules.refusal(toEpochSeconds(time), fields) : undefined;
       if (reason !== undefined) return tally.refuse(`Line ${line}`, reason);

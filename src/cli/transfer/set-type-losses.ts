@@ -7,12 +7,12 @@
 import { cellForMessage } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
-import { chosenDatabases, quotedName, queryRows } from "./series-schema.ts";
+import { resolveDatabaseNames, quotedName, queryRows } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { readWrittenFieldTypes } from "./written-types.ts";
-import type { TypeSpan } from "./written-types.ts";
+import type { FieldTypePeriod } from "./written-types.ts";
 
 type Value = number | bigint | string | boolean;
 
@@ -27,7 +27,7 @@ export async function reportSetTypeLosses(
   wanted: string | undefined,
   tally: TransferTally,
 ): Promise<void> {
-  for (const database of await chosenDatabases(link, wanted)) {
+  for (const database of await resolveDatabaseNames(link, wanted)) {
     const measurements = await queryRows(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
     for (const [measurement = ""] of measurements) {
       const fields = await readWrittenFieldTypes(link, { database, measurement });
@@ -44,7 +44,7 @@ export async function reportSetTypeLosses(
 async function compare(
   { link, tally }: { readonly link: TransferHttpClient; readonly tally: TransferTally },
   field: SetField,
-  spans: readonly TypeSpan[],
+  spans: readonly FieldTypePeriod[],
 ): Promise<void> {
   const { database: db, measurement, name, setKind } = field;
   const place = `${db}.${measurement}.${name}`;
@@ -78,7 +78,7 @@ async function compare(
  * Builds the WHERE clause for a time range. It omits the bounds of the first and last shard groups,
  * which are out of range for queries.
  */
-function whereOf({ from, to }: TypeSpan): string {
+function whereOf({ from, to }: FieldTypePeriod): string {
   const limit = 9_223_372_036;
   const bounds = [from > -limit && `time >= ${from}s`, to < limit && `time < ${to}s`];
   return bounds.some(Boolean) ? ` WHERE ${bounds.filter(Boolean).join(" AND ")}` : "";

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
-import { SortedLines } from "./sorted-lines.ts";
+import { ExternalLineSorter } from "./sorted-lines.ts";
 
-test("SortedLines sorts like an array, however small its buffer is", () => {
+test("ExternalLineSorter sorts like an array, however small its buffer is", () => {
   const lines = fc.array(fc.string({ unit: fc.constantFrom(..."ab\té😀") }), { size: "medium" });
   const isSorted = (given: readonly string[], charactersMax: number): void => {
-    const sorter = new SortedLines(charactersMax);
+    const sorter = new ExternalLineSorter(charactersMax);
     for (const line of given) sorter.add(line);
     assert.deepEqual([...sorter.sorted()], given.toSorted());
     sorter.close();

@@ -12,7 +12,7 @@ const PART_BYTES_MIN = 1024;
 
 type Lines = IterableIterator<string>;
 
-export class SortedLines {
+export class ExternalLineSorter {
   readonly #charactersMax: number;
   readonly #file = new TemporaryFile();
   readonly #runs: { readonly start: number; readonly end: number }[] = [];

@@ -12,7 +12,7 @@ const PART_BYTES = 256 * 1024;
  * Yields the bytes of `file`, where `-` is standard input. `onRead` receives the fraction read,
  * from 0 to 1. Throws NOT_FOUND or INVALID_ARGUMENT with the file's name.
  */
-export async function* sourceBytes(
+export async function* readSourceBytes(
   file: string,
   onRead?: (share: number) => void,
 ): AsyncGenerator<Buffer, void, undefined> {

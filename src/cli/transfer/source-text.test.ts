@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { gunzipIfNeeded } from "./source-bytes.ts";
-import { sourceText } from "./source-text.ts";
+import { decodeSourceText } from "./source-text.ts";
 
 async function read(bytes: Buffer, encoding?: string): Promise<string> {
   // Use three-byte chunks, so that multi-byte characters are split.
@@ -12,14 +12,14 @@ async function read(bytes: Buffer, encoding?: string): Promise<string> {
   });
   let text = "";
   const source = gunzipIfNeeded(Readable.from(parts), "file");
-  for await (const part of sourceText(source, encoding)) text += part;
+  for await (const part of decodeSourceText(source, encoding)) text += part;
   return text;
 }
 
 const text = "name\nZoë Müller €\n";
 const utf16 = Buffer.from(`\ufeff${text}`, "utf16le");
 
-test("sourceText() reads the encodings that spreadsheets save", async () => {
+test("decodeSourceText() reads the encodings that spreadsheets save", async () => {
   assert.equal(await read(Buffer.from(text)), text);
   assert.equal(await read(Buffer.from(`\ufeff${text}`)), text);
   assert.equal(await read(utf16), text);
@@ -29,7 +29,7 @@ test("sourceText() reads the encodings that spreadsheets save", async () => {
   assert.equal(await read(Buffer.from("\xb1", "latin1"), "iso-8859-2"), "ą");
 });
 
-test("sourceText() rejects text that stops being UTF-8, and reports the position", async () => {
+test("decodeSourceText() rejects text that stops being UTF-8, and reports the position", async () => {
   const damaged = Buffer.concat([Buffer.from("Zoë\nab"), Buffer.from([0xff, 0x0a])]);
   await assert.rejects(
     read(damaged),
@@ -39,8 +39,8 @@ test("sourceText() rejects text that stops being UTF-8, and reports the position
   await assert.rejects(read(gzipSync(text).subarray(0, 20)), /file: gzip data is damaged or cut/);
 });
 
-test("sourceText() refuses code pages that are not Western, and invalid bytes", async () => {
-  const whole = (hex: string) => sourceText(Readable.from([Buffer.from(hex, "hex")])).next();
+test("decodeSourceText() refuses code pages that are not Western, and invalid bytes", async () => {
+  const whole = (hex: string) => decodeSourceText(Readable.from([Buffer.from(hex, "hex")])).next();
   await assert.rejects(whole("cceef1eae2e00a"), /--encoding.*windows-1251 \(Москва\)/);
   await assert.rejects(whole("938c8b9e0a"), /--encoding.*shift_jis \(東京\)/);
   await assert.rejects(read(Buffer.from([0x61, 0xff, 0x0a]), "utf-8"), /not valid utf-8/);

@@ -22,7 +22,7 @@ type Decode = (bytes?: Buffer) => string;
  * Yields the input as decoded text. `onEncoding` receives a description of the encoding, unless it
  * is the default UTF-8.
  */
-export async function* sourceText(
+export async function* decodeSourceText(
   parts: AsyncIterable<Buffer>,
   encoding?: string,
   onEncoding: (text: string) => void = () => {},

@@ -15,7 +15,7 @@ import type { TransferTally } from "./transfer-tally.ts";
 const comparedMax = { points: 100_000, perRow: 4 } as const;
 
 /** The number of points of an import, and their first and last time. */
-export class TimeSpan {
+export class PointTimeRange {
   rows = 0;
   first = 0n;
   last = 0n;
@@ -30,11 +30,11 @@ export class TimeSpan {
   }
 }
 
-export interface StoredRange {
+export interface StoredPointsQuery {
   readonly link: TransferHttpClient;
   readonly tally: TransferTally;
   readonly place: MeasurementRef;
-  readonly span: TimeSpan;
+  readonly span: PointTimeRange;
   /** The prefix that distinguishes this measurement in series keys (see comparableSeriesKey()). */
   readonly prefix?: string;
 }
@@ -65,7 +65,7 @@ export function comparableFields(fields: Fields): ComparedPoint["fields"] {
 
 /** Adds the stored points of the range. Returns whether there are any to compare. */
 export async function addStoredPoints(
-  { link, tally, place, span, prefix }: StoredRange,
+  { link, tally, place, span, prefix }: StoredPointsQuery,
   overwrites: PointOverwriteDetector,
 ): Promise<boolean> {
   const { database: db, policy, measurement } = place;

@@ -11,7 +11,7 @@ import type { TransferTally } from "./transfer-tally.ts";
  * Returns a label for each subscription. Destinations are omitted because they may contain
  * passwords.
  */
-export async function subscriptionsOf(
+export async function fetchSubscriptionLabels(
   link: TransferHttpClient,
   database: string | undefined,
   tally: TransferTally,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { RespError } from "../reply-reader.ts";
-import type { RespLink } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./resp-link.ts";
 import { writeKeys } from "./write-keys.ts";
 
 const string = (value: Buffer) => [{ kind: "string", value } as const];
@@ -10,7 +10,7 @@ const field = (name: Buffer, value = name) => ({ kind: "hash", name, value }) as
 
 test("writeKeys() replaces hashes once, skips expired keys and reports rejections", async () => {
   const done: string[] = [];
-  const link: Pick<RespLink, "run"> = {
+  const link: Pick<PipelinedRespClient, "run"> = {
     run: async (commands) => {
       done.push(...commands.map((command) => command.join(" ")));
       return commands.map(([, key]) => (String(key) === "no" ? new RespError("NOPERM") : "OK"));
@@ -36,7 +36,7 @@ test("writeKeys() replaces hashes once, skips expired keys and reports rejection
 
 test("writeKeys() splits large hashes, and refuses the same keys in a dry run", async () => {
   const done: string[] = [];
-  const link: Pick<RespLink, "run"> = {
+  const link: Pick<PipelinedRespClient, "run"> = {
     run: async (commands) => {
       done.push(...commands.map((command) => command.slice(0, 3).join(" ")));
       return commands.map(() => "OK");
@@ -62,7 +62,7 @@ test("writeKeys() splits large hashes, and refuses the same keys in a dry run", 
 
 test("writeKeys() sends at most 1,000 fields in one command", async () => {
   const lengths: number[] = [];
-  const link: Pick<RespLink, "run"> = {
+  const link: Pick<PipelinedRespClient, "run"> = {
     run: async (commands) => {
       lengths.push(...commands.map((command) => command.length - 2));
       return commands.map(() => "OK");

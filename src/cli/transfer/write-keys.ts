@@ -5,8 +5,8 @@ import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
 import { pluralize } from "./pluralize.ts";
 import { KeyCommandBuilder } from "./key-commands.ts";
 import { PipelinedSender } from "./pipelined-sender.ts";
-import { bytesOfKey, splitKeyIntoPieces, keyForMessage } from "./redis-keys.ts";
-import type { DatabaseStart, UnsupportedKey, RedisKey } from "./redis-keys.ts";
+import { keyAndValueByteLength, splitKeyIntoPieces, keyForMessage } from "./redis-keys.ts";
+import type { DatabaseStartMarker, UnsupportedKey, RedisKey } from "./redis-keys.ts";
 import type { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespCommand } from "./resp-link.ts";
@@ -42,7 +42,7 @@ export interface KeysTarget {
 }
 
 export async function writeKeys(
-  keys: AsyncIterable<RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStart>,
+  keys: AsyncIterable<RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStartMarker>,
   target: KeysTarget,
   tally: TransferTally,
 ): Promise<void> {
@@ -91,7 +91,7 @@ export async function writeKeys(
       // resent, which must not append elements twice.
       if (part.isMore === true && batch.length > 0) await flush();
       batch.push(part);
-      bytes += bytesOfKey(part) + PART_BYTES * part.parts.length;
+      bytes += keyAndValueByteLength(part) + PART_BYTES * part.parts.length;
       if (batch.length >= COMMANDS_MAX || bytes >= BATCH_BYTES) await flush();
     }
   }
@@ -167,7 +167,7 @@ function limitFault(piece: RedisKey, { stringBytes, writeBytes }: KeyLimits): st
   // Inspect only the first element, because splitKeyIntoPieces() puts a large one into its own
   // piece.
   const [first] = piece.parts;
-  const bytes = bytesOfKey(piece);
+  const bytes = keyAndValueByteLength(piece);
   if (first?.kind === "string" && first.value.length > stringBytes) {
     return `its value has ${first.value.length} bytes: expected at most ${stringBytes}`;
   }

@@ -12,14 +12,14 @@ import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
 import { rdbTypes } from "../../models/keys/rdb/value-parts.ts";
 import { StreamEncoder } from "./stream-encoder.ts";
 import { splitKeyIntoPieces } from "./redis-keys.ts";
-import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
+import type { DatabaseStartMarker, RedisKey } from "./redis-keys.ts";
 
 const PART_BYTES = 256 * 1024;
 const codes = { expiryMs: 0xfc, database: 0xfe, end: 0xff } as const;
 
 /** Yields the bytes of the dump. Keys and members must be unique, or Redis rejects the file. */
 export async function* writeRdb(
-  keys: AsyncIterable<RedisKey | DatabaseStart>,
+  keys: AsyncIterable<RedisKey | DatabaseStartMarker>,
   database: number,
 ): AsyncGenerator<Buffer, void, undefined> {
   const crc = new Crc64();
@@ -48,7 +48,9 @@ function selection(database: number): Buffer {
   return new RdbOutput().raw([codes.database]).length(database).written;
 }
 
-async function* encoded(keys: AsyncIterable<RedisKey | DatabaseStart>): AsyncGenerator<Buffer[]> {
+async function* encoded(
+  keys: AsyncIterable<RedisKey | DatabaseStartMarker>,
+): AsyncGenerator<Buffer[]> {
   let open: KeyEncoder | undefined;
   for await (const key of keys) {
     if (open !== undefined && ("database" in key || key.isMore !== true)) {

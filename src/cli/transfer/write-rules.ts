@@ -15,13 +15,13 @@ import type { FieldKind } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { readWrittenFieldTypes } from "./written-types.ts";
-import type { WrittenTypes } from "./written-types.ts";
+import type { FieldTypeHistories } from "./written-types.ts";
 
 /** The seconds from the year 1, where shard groups are aligned, to 1970. */
 const ORIGIN_SECONDS = 62_135_596_800;
 
 /** The databases of a server as they will be after the statements of an import. */
-export class WriteRules {
+export class PointWritePredictor {
   /** False if the user may not read policies or types: the predictions are then incomplete. */
   isComplete = true;
   readonly #link: TransferHttpClient;
@@ -145,13 +145,13 @@ export class MeasurementRules {
   readonly oldest: number;
   readonly #name: string;
   readonly #groupSeconds: number;
-  readonly #stored: WrittenTypes;
+  readonly #stored: FieldTypeHistories;
   /** The Unix seconds at which a stored field's type begins or ends, in ascending order. */
   readonly #bounds: readonly number[];
   /** The types of fields, by shard group. */
   readonly #groups = new Map<number, Map<string, FieldKind>>();
 
-  constructor(name: string, policy: PlannedRetentionPolicy, stored: WrittenTypes) {
+  constructor(name: string, policy: PlannedRetentionPolicy, stored: FieldTypeHistories) {
     const kept = Number(policy.durationNs / SECOND_NS);
     this.policy = policy.name;
     const all = [...stored.values()].flatMap(({ spans }) => spans);

@@ -5,20 +5,20 @@ import type { FieldKind, MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 
 /** A field's type in a half-open range of Unix seconds. */
-export interface TypeSpan {
+export interface FieldTypePeriod {
   readonly kind: FieldKind;
   readonly policy: string;
   readonly from: number;
   readonly to: number;
 }
 
-export interface WrittenField {
+export interface FieldTypeHistory {
   /** The type that was declared with SET TYPE, if any. */
   setKind: FieldKind | undefined;
-  readonly spans: TypeSpan[];
+  readonly spans: FieldTypePeriod[];
 }
 
-export type WrittenTypes = ReadonlyMap<string, WrittenField>;
+export type FieldTypeHistories = ReadonlyMap<string, FieldTypeHistory>;
 
 /**
  * Returns the types of each field, or undefined if the server, like InfluxDB, lacks SHOW FIELD
@@ -27,8 +27,8 @@ export type WrittenTypes = ReadonlyMap<string, WrittenField>;
 export async function readWrittenFieldTypes(
   link: TransferHttpClient,
   { database, measurement }: MeasurementRef,
-): Promise<WrittenTypes | undefined> {
-  const fields = new Map<string, WrittenField>();
+): Promise<FieldTypeHistories | undefined> {
+  const fields = new Map<string, FieldTypeHistory>();
   try {
     const [table] = await runInfluxQuery(
       link,

@@ -6,7 +6,7 @@ import { loadFencedRunsFromTail } from "../../log/jetstream/fenced-runs.ts";
 import type { FencedRuns } from "../../log/jetstream/fenced-runs.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";
 import { endOfLog, readTail } from "../../log/jetstream/stream-tail.ts";
-import { recordBytes } from "../../log/record.ts";
+import { encodedRecordView } from "../../log/record.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import { positionAfter } from "../../log/segments/segment-scanner.ts";
@@ -80,7 +80,7 @@ export async function* nodeLogBlocks(
       const { index } = placed.record;
       if (index === from) before = index === after ? positionAfter(placed) : positionBefore(placed);
       last = index > to ? before : positionAfter(placed);
-      if (index > after && index <= to) yield recordBytes(placed);
+      if (index > after && index <= to) yield encodedRecordView(placed);
     }
   }
   let isBegun = false;

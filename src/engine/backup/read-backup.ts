@@ -7,8 +7,8 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DecodedRecord } from "../../log/record.ts";
-import { RecordStream } from "../../log/record-stream.ts";
-import { bodyBytesMax } from "../../log/segments/segment-appender.ts";
+import { RecordStreamDecoder } from "../../log/record-stream.ts";
+import { RECORD_BODY_BYTES_MAX } from "../../log/segments/segment-appender.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import { positionAfter } from "../../log/segments/segment-scanner.ts";
 import { decodeBlocks } from "./backup-blocks.ts";
@@ -139,7 +139,7 @@ class BackupReader {
   readonly #shard: number;
   readonly #receiver: BackupReceiver | undefined;
   readonly #context: ChainContext;
-  #records: RecordStream | undefined;
+  #records: RecordStreamDecoder | undefined;
   #before: LogPosition | undefined;
   #last: LogPosition | undefined;
   #needed = 0;
@@ -169,7 +169,7 @@ class BackupReader {
     } else if (block.kind === "log") {
       if (this.#records !== undefined) throw this.#damaged("there are two logs");
       this.#checkChainOrder(block.before);
-      this.#records = new RecordStream(block.before, bodyBytesMax);
+      this.#records = new RecordStreamDecoder(block.before, RECORD_BODY_BYTES_MAX);
       this.#before = block.before;
       this.#last = block.before;
       this.#needed = block.needed;
@@ -197,7 +197,7 @@ class BackupReader {
     return { bytes: this.#bytes, last, from, until, isIncrement };
   }
 
-  async #takeRecords(records: RecordStream, bytes: Uint8Array): Promise<void> {
+  async #takeRecords(records: RecordStreamDecoder, bytes: Uint8Array): Promise<void> {
     for (const record of records.add(bytes)) {
       this.#last = positionAfter(record);
       // The database did not exist before its first record, so no earlier time can be restored.

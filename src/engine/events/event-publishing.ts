@@ -13,7 +13,7 @@ import type { DuplicateIdPolicy, PublishOutcome } from "../../models/events/publ
 import { readScheduleTime, withScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { addTrace } from "../../models/events/messages/trace-meta.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { activeTrace } from "../../ports/trace-context.ts";
+import { activeTraceFields } from "../../ports/trace-context.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkDelay } from "./check-delay.ts";
@@ -266,7 +266,7 @@ function publishList(
   { options, namespaceId, unindexed }: Target & { readonly options: TracedOptions },
 ): Published {
   const { list } = model;
-  const trace = options.trace ?? activeTrace();
+  const trace = options.trace ?? activeTraceFields();
   if (trace !== undefined) addTrace(list, trace);
   if (hasReplaceOption(options.replace)) {
     return model.publishReplacing(tx, { list, namespaceId, unindexed, debounce: options });

@@ -3,7 +3,7 @@
  * maps have a separate hash slot table, because older data directories keep them all on the meta
  * shard.
  */
-import { crc16, SLOT_COUNT } from "../../base/crc16.ts";
+import { crc16, HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import type { SlotRange, StoredSlotMap } from "../../cluster/slot-map.ts";
 
@@ -20,7 +20,7 @@ const idBytes = Buffer.alloc(4);
  */
 export function orderedMapHashSlot(namespaceId: number): number {
   idBytes.writeUInt32BE(namespaceId);
-  return crc16(idBytes) % SLOT_COUNT;
+  return crc16(idBytes) % HASH_SLOT_COUNT;
 }
 
 /** The inherited SlotMap describes keys, but `shards` and `isMoving` also cover ordered maps. */

@@ -16,10 +16,10 @@ import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { NodeState, ShutdownPosition } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { hasDiverged } from "../../log/jetstream/local-history.ts";
+import { isDivergedHistoryError } from "../../log/jetstream/local-history.ts";
 import { positionInStream } from "../../log/jetstream/position-in-stream.ts";
 import { StreamFollower } from "../../log/jetstream/stream-follower.ts";
-import { beginLog } from "../../log/segments/begin-log.ts";
+import { createEmptyLogAfter } from "../../log/segments/begin-log.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -125,7 +125,7 @@ export async function beginLocalLog(
   { position, newest }: ShutdownPosition,
   { disk, random, info, warn }: Pick<DetachOptions, "disk" | "random" | "info" | "warn">,
 ): Promise<void> {
-  await beginLog(disk, { directory: `${path}/records`, before: position, random });
+  await createEmptyLogAfter(disk, { directory: `${path}/records`, before: position, random });
   info(`${path} is detached from its cluster, with all records up to ${position.index}`);
   if (newest !== position.index) warn(missingText(path, position.index, newest));
 }
@@ -197,7 +197,7 @@ export async function applyLog(
       }
     }
   } catch (error) {
-    if (hasDiverged(error)) throw divergedError(path, error);
+    if (isDivergedHistoryError(error)) throw divergedError(path, error);
     throw isCronosError(error, "OUT_OF_RANGE") ? nodeTooOldError(path, error) : error;
   } finally {
     source.close();

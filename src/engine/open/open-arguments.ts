@@ -35,7 +35,8 @@ const listen = objectWithFields<ListenOptions>({
   grpc: address,
   resp: address,
   mongo: address,
-  // Accept any value here, so that no error message shows the password. listenConfig() checks it.
+  // Accept any value here, so that no error message shows the password. configFromListenOptions()
+  // checks it.
   password: anyValue,
   insecure: optional({ expected: "true or false", accepts: (value) => typeof value === "boolean" }),
 });

@@ -16,8 +16,8 @@ import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk, FileWriter } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import { noAccessError } from "../../ports/no-access.ts";
-import { openFilesError } from "../../ports/open-files.ts";
+import { fileOwnershipError } from "../../ports/no-access.ts";
+import { openFileLimitError } from "../../ports/open-files.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -126,8 +126,8 @@ export async function openWithClock(
     isOpen = true;
     return engine;
   } catch (error) {
-    const atLimit = openFilesError(error, `Cannot open the database in ${path}`);
-    throw atLimit ?? (await noAccessError(error, path)) ?? error;
+    const atLimit = openFileLimitError(error, `Cannot open the database in ${path}`);
+    throw atLimit ?? (await fileOwnershipError(error, path)) ?? error;
   } finally {
     damage.startEnded({ isOpen });
   }

@@ -2,7 +2,11 @@
  * Sends a webhook request with its event's trace context, even if the server itself is not tracing.
  */
 import { SpanKind, SpanStatusCode } from "@opentelemetry/api";
-import { activeTrace, parseTraceContext, traceFields } from "../../ports/trace-context.ts";
+import {
+  activeTraceFields,
+  parseTraceContext,
+  formatTraceFields,
+} from "../../ports/trace-context.ts";
 import type { TraceCarrier } from "../../ports/trace-context.ts";
 import { inSpan, isTracing } from "../../ports/tracing.ts";
 import type { WebhookSender, WebhookPost, WebhookResponse } from "./webhook.ts";
@@ -16,7 +20,7 @@ export function postWithTraceContext(
     // The context is parsed and reformatted, because `meta` may contain text that is unsafe in a
     // header.
     const published = parseTraceContext(meta);
-    const fields = activeTrace() ?? (published && traceFields(published));
+    const fields = activeTraceFields() ?? (published && formatTraceFields(published));
     return outbound.post({ ...post, headers: { ...post.headers, ...fields } });
   };
   if (!isTracing()) return send();

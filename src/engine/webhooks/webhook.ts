@@ -2,7 +2,7 @@
  * The types of webhooks. With a webhook, the server consumes a group and posts each event to a URL.
  */
 import { invalidField } from "../../base/invalid-argument.ts";
-import { maskedUrl } from "../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../base/masked-url.ts";
 
 const URL_CHARACTERS_MAX = 2000;
 
@@ -70,5 +70,5 @@ export interface WebhookSender {
 export function parseWebhookUrl(text: string): URL {
   const url = text.length <= URL_CHARACTERS_MAX && URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol === "http:" || url?.protocol === "https:") return url;
-  throw invalidField("url", maskedUrl(text), "a URL that begins with https:// or http://");
+  throw invalidField("url", redactUrlSecrets(text), "a URL that begins with https:// or http://");
 }

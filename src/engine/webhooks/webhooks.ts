@@ -4,7 +4,7 @@
  * wait in their group.
  */
 import { CronosError } from "../../base/errors.ts";
-import { maskedUrl } from "../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../base/masked-url.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -274,7 +274,7 @@ export class Webhooks {
     return {
       topic: group.topic.name,
       group: group.name,
-      url: maskedUrl(url),
+      url: redactUrlSecrets(url),
       concurrency,
       timeoutMs,
       ...(row.headers && { headerNames: Object.keys(row.headers) }),

@@ -27,8 +27,8 @@ import type { Epoch, LogIndex } from "../../base/ids.ts";
 import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { fenceSpan } from "./fence.ts";
-import { decodeRecordMessage, streamCorruption } from "./message.ts";
+import { SEQUENCES_PER_FENCE } from "./fence.ts";
+import { decodeRecordMessage, streamCorruptionError } from "./message.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
 import { fencedError } from "./take-over.ts";
 
@@ -103,7 +103,10 @@ export class AppendQueue {
 
   /** Resolves when the record is durable; rejects with FENCED, DISK_FULL, UNAVAILABLE, IO. */
   push(record: OutgoingRecord): Promise<void> {
-    assert(this.#entries.length < fenceSpan, "More appends in flight than a fence can hold back");
+    assert(
+      this.#entries.length < SEQUENCES_PER_FENCE,
+      "More appends in flight than a fence can hold back",
+    );
     return new Promise((resolve, reject) => {
       const queuedAt = this.#options.clock.monotonic();
       const entry: QueueEntry = {
@@ -262,7 +265,7 @@ export class AppendQueue {
     const now = this.#options.clock.monotonic();
     if (now - (this.#missingSince ??= now) < missingMessagesMsMax) return undefined;
     const problem = "acknowledged messages after it are gone";
-    return streamCorruption(this.#options.stream.name, lastSequence, problem);
+    return streamCorruptionError(this.#options.stream.name, lastSequence, problem);
   }
 
   #mismatch(
@@ -276,7 +279,11 @@ export class AppendQueue {
     } catch (error) {
       return toCronosError(error);
     }
-    return streamCorruption(stream.name, record.sequence, "it is not the record that was sent");
+    return streamCorruptionError(
+      stream.name,
+      record.sequence,
+      "it is not the record that was sent",
+    );
   }
 
   #fail(error: CronosError): void {

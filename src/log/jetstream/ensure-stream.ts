@@ -36,7 +36,7 @@ const REQUEST_TIMEOUT = { firstMs: 1_000, maxMs: 4_000 };
  */
 const CREATE_MS_MAX = 15_000;
 
-export interface EnsureStreamParts {
+export interface EnsureStreamDependencies {
   readonly clock: Clock;
   /** Returns the JetStream stream API with a request timeout of `timeoutMs`. */
   readonly streams: (timeoutMs: number) => Promise<Pick<StreamAPI, "add" | "info">>;
@@ -56,7 +56,7 @@ interface WantedStream extends Pick<ShardStreamSettings, "bytesMax"> {
  * its settings could lose records, and UNAVAILABLE if it cannot be created.
  */
 export async function ensureStream(
-  servers: EnsureStreamParts,
+  servers: EnsureStreamDependencies,
   settings: ShardStreamSettings,
 ): Promise<string> {
   checkStreamSettings(settings);
@@ -78,7 +78,10 @@ export async function ensureStream(
   return created;
 }
 
-function afterElections(servers: EnsureStreamParts, wanted: WantedStream): Promise<StreamInfo> {
+function afterElections(
+  servers: EnsureStreamDependencies,
+  wanted: WantedStream,
+): Promise<StreamInfo> {
   const { required } = wanted;
   const { clock, warn } = servers;
   let hasWarned = false;
@@ -94,7 +97,7 @@ function afterElections(servers: EnsureStreamParts, wanted: WantedStream): Promi
 }
 
 async function findOrCreate(
-  { streams }: EnsureStreamParts,
+  { streams }: EnsureStreamDependencies,
   { required, bytesMax }: WantedStream,
   askMs: number,
 ): Promise<StreamInfo> {

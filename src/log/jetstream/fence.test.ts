@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { decodeFence, encodeFence, fenceBytes } from "./fence.ts";
+import { decodeFence, encodeFence, FENCE_MESSAGE_BYTES } from "./fence.ts";
 import type { Fence } from "./fence.ts";
 
 const fence: Fence = {
@@ -20,7 +20,7 @@ test("decodeFence() gives back what encodeFence() was given", () => {
 
 test("decodeFence() refuses a fence with any bit changed, and other lengths", () => {
   const bytes = encodeFence(fence);
-  for (let bit = 0; bit < fenceBytes * 8; bit++) {
+  for (let bit = 0; bit < FENCE_MESSAGE_BYTES * 8; bit++) {
     const changed = Buffer.from(bytes);
     changed.writeUInt8(changed.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
     assert.equal(decodeFence(changed), undefined, `bit ${bit}`);

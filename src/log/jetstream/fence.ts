@@ -15,8 +15,8 @@
  * If a log was migrated from files, its first fence continues that log: it has the next index, and
  * the crc of a record that is not in the stream.
  *
- * A fence and the sequences after it, `fenceSpan` in all, are void: readers never treat their
- * messages as records. The writer fills them with empty messages before it appends.
+ * A fence and the sequences after it, `SEQUENCES_PER_FENCE` in all, are void: readers never treat
+ * their messages as records. The writer fills them with empty messages before it appends.
  *
  *   ... record 41, record 42 | fence, void × 15 | record 43, record 44 ...
  *                              F                  F + 16
@@ -35,9 +35,9 @@ import type { Epoch, LogIndex } from "../../base/ids.ts";
  * The number of sequences that a fence voids, including its own, and also the limit on messages in
  * flight. This is part of the format: a writer that used another number would not be fenced.
  */
-export const fenceSpan = 16;
+export const SEQUENCES_PER_FENCE = 16;
 export const writerIdBytes = 16;
-export const fenceBytes = 64;
+export const FENCE_MESSAGE_BYTES = 64;
 const magic = 0x31464443;
 
 export interface Fence {
@@ -51,7 +51,7 @@ export interface Fence {
 }
 
 export function encodeFence(fence: Fence): Buffer {
-  const bytes = Buffer.alloc(fenceBytes);
+  const bytes = Buffer.alloc(FENCE_MESSAGE_BYTES);
   bytes.writeUInt32LE(magic, 4);
   bytes.writeBigUInt64LE(BigInt(fence.sequence), 8);
   bytes.writeBigUInt64LE(BigInt(fence.previous), 16);
@@ -66,7 +66,7 @@ export function encodeFence(fence: Fence): Buffer {
 
 /** Decodes a fence. Returns undefined if the bytes are not a fence or fail the checksum. */
 export function decodeFence(bytes: Buffer): Fence | undefined {
-  if (bytes.length !== fenceBytes || bytes.readUInt32LE(4) !== magic) return undefined;
+  if (bytes.length !== FENCE_MESSAGE_BYTES || bytes.readUInt32LE(4) !== magic) return undefined;
   if (bytes.readUInt32LE(0) !== crc32(bytes.subarray(4))) return undefined;
   return {
     sequence: Number(bytes.readBigUInt64LE(8)),

@@ -1,6 +1,6 @@
 /**
  * Maps record indexes to stream sequences. The records between two fences form a run with
- * consecutive indexes and sequences; each fence shifts the mapping by `fenceSpan`:
+ * consecutive indexes and sequences; each fence shifts the mapping by `SEQUENCES_PER_FENCE`:
  *
  *   sequence   1      17 18 19     20      36 37 38 ...
  *            [fence]   1  2  3   [fence]    4  5  6           runs: {1, from 1}, {20, from 4}
@@ -13,13 +13,13 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { fenceSpan } from "./fence.ts";
+import { SEQUENCES_PER_FENCE } from "./fence.ts";
 import type { Fence } from "./fence.ts";
 import { fetchMessage, isTransientReadError } from "./fetch-message.ts";
 import { decodeFenceMessage, isFence, decodeRecordMessage } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
-import { sequenceUnderFence } from "./stream-tail.ts";
+import { streamSequenceOfRecord } from "./stream-tail.ts";
 import type { StreamTail } from "./stream-tail.ts";
 
 /** How long reading the oldest message is retried. This matches the timeout of a takeover. */
@@ -69,7 +69,7 @@ export class FencedRuns {
   }
 
   sequenceOf(index: LogIndex): number {
-    return sequenceUnderFence(this.runOf(index), index);
+    return streamSequenceOfRecord(this.runOf(index), index);
   }
 
   /**
@@ -148,5 +148,8 @@ function oldestMessage(stream: ShardStream, clock: Clock): Promise<StreamMessage
 }
 
 function runOfRecord({ sequence, fence, record }: StreamRecord): FencedRun {
-  return { sequence: fence, nextIndex: logIndex(record.index - (sequence - fence - fenceSpan)) };
+  return {
+    sequence: fence,
+    nextIndex: logIndex(record.index - (sequence - fence - SEQUENCES_PER_FENCE)),
+  };
 }

@@ -8,7 +8,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { streamCorruption } from "./message.ts";
+import { streamCorruptionError } from "./message.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 
@@ -131,7 +131,7 @@ async function attempt(
   if (message !== null) return message;
   const { firstSequence } = await stream.state();
   if (sequence >= firstSequence) {
-    throw streamCorruption(stream.name, sequence, "the message is missing");
+    throw streamCorruptionError(stream.name, sequence, "the message is missing");
   }
   throw new CronosError(
     "OUT_OF_RANGE",

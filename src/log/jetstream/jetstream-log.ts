@@ -23,13 +23,13 @@ import type { Random } from "../../ports/random.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
 import { chunksByteLength, encodeRecordHeader, recordHeaderBytes } from "../record.ts";
-import { bodyBytesMax } from "../segments/segment-appender.ts";
+import { RECORD_BODY_BYTES_MAX } from "../segments/segment-appender.ts";
 import { AppendQueue } from "./append-queue.ts";
 import type { OutgoingRecord } from "./append-queue.ts";
-import { fenceSpan, writerIdBytes } from "./fence.ts";
+import { SEQUENCES_PER_FENCE, writerIdBytes } from "./fence.ts";
 import { loadFencedRuns } from "./fenced-runs.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
-import { decodeRecordMessage, streamCorruption } from "./message.ts";
+import { decodeRecordMessage, streamCorruptionError } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import { withMessageCache } from "./message-cache.ts";
 import { compareHistory, streamEndsEarlyError, recordIdentityOf } from "./local-history.ts";
@@ -88,9 +88,9 @@ export async function openStreamLog(options: StreamLogOptions): Promise<StreamLo
 }
 
 class JetstreamLog implements StreamLog {
-  readonly bodyBytesMax = bodyBytesMax;
+  readonly bodyBytesMax = RECORD_BODY_BYTES_MAX;
   readonly batchBytesMax: number;
-  readonly inFlightMax = fenceSpan;
+  readonly inFlightMax = SEQUENCES_PER_FENCE;
   readonly #options: StreamLogOptions;
   readonly #runs: FencedRuns;
   readonly #syncListeners: ((durationMs: number) => void)[] = [];
@@ -299,7 +299,7 @@ class JetstreamLog implements StreamLog {
       this.#break(new CronosError("FENCED", `${problem}: reopen the log`, { details }));
     } else if (index < this.#head.index || crc !== this.#headCrc) {
       const problem = `acknowledged record ${this.#head.index} is gone`;
-      this.#break(streamCorruption(stream.name, tail.lastSequence, problem));
+      this.#break(streamCorruptionError(stream.name, tail.lastSequence, problem));
     } else return;
     throw this.#broken;
   }

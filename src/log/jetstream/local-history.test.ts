@@ -6,7 +6,7 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { openStreamLog } from "./jetstream-log.ts";
-import { hasDiverged, streamHasRecord } from "./local-history.ts";
+import { isDivergedHistoryError, streamHasRecord } from "./local-history.ts";
 import type { LocalHistory, RecordIdentity } from "./local-history.ts";
 
 /** A stream with three records, which then loses the third. */
@@ -40,6 +40,6 @@ for (const later of [[], ["x"], ["x", "y"]]) {
     assert.deepEqual([await has(kept), await has(lost)], [true, false]);
     await write(later, kept);
     assert.deepEqual([await has(kept), await has(lost)], [true, false]);
-    await assert.rejects(write(["z"], lost), hasDiverged);
+    await assert.rejects(write(["z"], lost), isDivergedHistoryError);
   });
 }

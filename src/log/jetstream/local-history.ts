@@ -93,7 +93,7 @@ export async function streamHasRecord(stream: ShardStream, clock: Clock, own: Re
   try {
     return (await compareHistory(own, { stream, clock, tail, runs })) !== "shorter";
   } catch (error) {
-    if (hasDiverged(error)) return false;
+    if (isDivergedHistoryError(error)) return false;
     throw error;
   }
 }
@@ -103,7 +103,7 @@ export function recordIdentityOf({ record, crc, chain, fence }: StreamRecord) {
 }
 
 /** Returns whether the error means that the node has records which the stream lacks. */
-export function hasDiverged(error: unknown): error is CronosError {
+export function isDivergedHistoryError(error: unknown): error is CronosError {
   return isCronosError(error, "CORRUPTION") && error.details["hasDiverged"] === true;
 }
 

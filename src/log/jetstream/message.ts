@@ -8,7 +8,7 @@
  * Every message is checked here, so other code sees only verified data.
  */
 import { CronosError } from "../../base/errors.ts";
-import { chainProblem, decodeRecord } from "../record.ts";
+import { describeChainMismatch, decodeRecord } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import { decodeFence } from "./fence.ts";
 import type { Fence } from "./fence.ts";
@@ -21,7 +21,11 @@ export interface StreamRecord extends DecodedRecord {
 }
 
 /** Returns a CORRUPTION error that names the stream and the sequence. */
-export function streamCorruption(stream: string, sequence: number, problem: string): CronosError {
+export function streamCorruptionError(
+  stream: string,
+  sequence: number,
+  problem: string,
+): CronosError {
   return new CronosError(
     "CORRUPTION",
     `Stream ${stream} is corrupt at sequence ${sequence}: ${problem}`,
@@ -32,22 +36,22 @@ export function streamCorruption(stream: string, sequence: number, problem: stri
 /** Decodes a message as a record. Throws CORRUPTION if it is not a valid record. */
 export function decodeRecordMessage(stream: ShardStream, message: StreamMessage): StreamRecord {
   const { sequence, fence, data } = message;
-  if (fence === 0) throw streamCorruption(stream.name, sequence, "a record was expected");
+  if (fence === 0) throw streamCorruptionError(stream.name, sequence, "a record was expected");
   const decoded = decodeRecord(data, 0, data.length);
   if (decoded.kind !== "record") {
     const problem = decoded.kind === "bad" ? decoded.problem : `record is ${decoded.kind}`;
-    throw streamCorruption(stream.name, sequence, problem);
+    throw streamCorruptionError(stream.name, sequence, problem);
   }
   if (decoded.byteLength !== data.length) {
     const problem = `record of ${decoded.byteLength} bytes in ${data.length} bytes of data`;
-    throw streamCorruption(stream.name, sequence, problem);
+    throw streamCorruptionError(stream.name, sequence, problem);
   }
   return { ...decoded, sequence, fence };
 }
 
 /** Returns the reason why `record` cannot follow `before`, or undefined if it can. */
 export function recordChainProblem(record: StreamRecord, before: StreamRecord): string | undefined {
-  return chainProblem(record, { index: before.record.index, crc: before.crc });
+  return describeChainMismatch(record, { index: before.record.index, crc: before.crc });
 }
 
 /** Returns whether the message claims to be a fence; decodeFenceMessage() verifies it. */
@@ -59,7 +63,7 @@ export function isFence(message: StreamMessage): boolean {
 export function decodeFenceMessage(stream: ShardStream, message: StreamMessage): Fence {
   const fence = isFence(message) ? decodeFence(message.data) : undefined;
   if (fence === undefined || fence.sequence !== message.sequence) {
-    throw streamCorruption(stream.name, message.sequence, "a fence was expected");
+    throw streamCorruptionError(stream.name, message.sequence, "a fence was expected");
   }
   return fence;
 }

@@ -14,7 +14,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { inboxPrefixOf } from "./cluster-name.ts";
 import type { ClusterNameOptions } from "./cluster-name.ts";
 import { ensureStream, isStreamMissing, missingStreamsText } from "./ensure-stream.ts";
-import type { EnsureStreamParts } from "./ensure-stream.ts";
+import type { EnsureStreamDependencies } from "./ensure-stream.ts";
 import { NatsMessageFeed } from "./nats-message-feed.ts";
 import { fenceHeader } from "./nats-message.ts";
 import { publishOutcomeOfError } from "./publish-outcome.ts";
@@ -44,12 +44,13 @@ const PUBLISH_TIMEOUTS = 2;
  */
 const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
 
-export interface NatsStreamOptions extends ShardStreamSettings, Pick<EnsureStreamParts, "warn"> {
+export interface NatsStreamOptions
+  extends ShardStreamSettings, Pick<EnsureStreamDependencies, "warn"> {
   /** The request timeout. Default: NATS_REQUEST_TIMEOUT_MS. */
   readonly timeoutMs?: number | undefined;
 }
 
-interface OpenedStream extends ClusterNameOptions, Pick<EnsureStreamParts, "warn"> {
+interface OpenedStream extends ClusterNameOptions, Pick<EnsureStreamDependencies, "warn"> {
   readonly shard: string;
   readonly dataBytesMax: number;
   readonly madeAt: string;
@@ -67,7 +68,7 @@ export class NatsShardStream implements ShardStream {
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
   readonly #publishMsMax: number;
-  readonly #warn: EnsureStreamParts["warn"];
+  readonly #warn: EnsureStreamDependencies["warn"];
   #wasMissing = false;
 
   private constructor(connection: NatsConnection, manager: JetStreamManager, place: OpenedStream) {

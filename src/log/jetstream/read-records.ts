@@ -5,7 +5,7 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessages } from "./fetch-message.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
-import { decodeRecordMessage, streamCorruption, recordChainProblem } from "./message.ts";
+import { decodeRecordMessage, streamCorruptionError, recordChainProblem } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 
@@ -32,7 +32,8 @@ export async function* readRecords(
     for await (const message of fetchMessages(stream, clock, sequences)) {
       const record = decodeRecordMessage(stream, message);
       const problem = positionProblem(record, { before, index: next, fence: run.sequence });
-      if (problem !== undefined) throw streamCorruption(stream.name, message.sequence, problem);
+      if (problem !== undefined)
+        throw streamCorruptionError(stream.name, message.sequence, problem);
       if (record.record.index >= from) yield record;
       before = record;
       next = logIndex(next + 1);

@@ -17,7 +17,7 @@ import type {
   StreamState,
 } from "./shard-stream.ts";
 import { MessagePartStore } from "./stored-parts.ts";
-import type { PartsStream } from "./stored-parts.ts";
+import type { PartsStreamOpener } from "./stored-parts.ts";
 
 export class SplittingStream implements ShardStream {
   readonly name: string;
@@ -33,7 +33,7 @@ export class SplittingStream implements ShardStream {
    */
   readonly #joining = new Map<number, Promise<StreamMessage | null>>();
 
-  constructor(stream: ShardStream, parts: PartsStream, clock: Clock) {
+  constructor(stream: ShardStream, parts: PartsStreamOpener, clock: Clock) {
     this.name = stream.name;
     this.dataBytesMax = stream.dataBytesMax;
     this.#stream = stream;

@@ -8,7 +8,7 @@
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessage } from "./fetch-message.ts";
-import { streamCorruption } from "./message.ts";
+import { streamCorruptionError } from "./message.ts";
 import { decodePartsReference, encodePartsReference } from "./parts-reference.ts";
 import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./shard-stream.ts";
 
@@ -19,14 +19,14 @@ import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./
 const PART_BYTES_MAX = 1024 * 1024;
 
 /** Opens the stream of parts lazily, because most databases never need it. */
-export interface PartsStream {
+export interface PartsStreamOpener {
   /** Opens the stream, creating it if needed. Throws UNAVAILABLE or INVALID_ARGUMENT. */
   open(): Promise<ShardStream>;
   exists(): Promise<boolean>;
 }
 
 export class MessagePartStore {
-  readonly #source: PartsStream;
+  readonly #source: PartsStreamOpener;
   readonly #clock: Clock;
   #stream: ShardStream | undefined;
   #existed: Promise<boolean> | undefined;
@@ -37,7 +37,7 @@ export class MessagePartStore {
   /** Maps each leftover part of a refused message to the log sequence of that message. */
   readonly #abandoned = new Map<number, number>();
 
-  constructor(source: PartsStream, clock: Clock) {
+  constructor(source: PartsStreamOpener, clock: Clock) {
     this.#source = source;
     this.#clock = clock;
   }
@@ -90,7 +90,7 @@ export class MessagePartStore {
         const { fence, data } = await fetchMessage(stream, this.#clock, sequence);
         if (fence !== reference.sequence) {
           const problem = `it is a part of message ${fence}, not of ${reference.sequence}`;
-          throw streamCorruption(stream.name, sequence, problem);
+          throw streamCorruptionError(stream.name, sequence, problem);
         }
         parts.push(data);
       }

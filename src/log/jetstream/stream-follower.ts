@@ -16,13 +16,13 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LogRecord } from "../log.ts";
-import { fenceSpan } from "./fence.ts";
+import { SEQUENCES_PER_FENCE } from "./fence.ts";
 import { loadFencedRunsFromTail } from "./fenced-runs.ts";
 import {
   decodeFenceMessage,
   isFence,
   decodeRecordMessage,
-  streamCorruption,
+  streamCorruptionError,
   recordChainProblem,
 } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
@@ -243,7 +243,7 @@ function follow(
   const { sequence } = message;
   place.sequence++;
   // Skip the void sequences after a fence, which never hold records.
-  if (place.fence > 0 && sequence < place.fence + fenceSpan) return undefined;
+  if (place.fence > 0 && sequence < place.fence + SEQUENCES_PER_FENCE) return undefined;
   if (isFence(message)) {
     const fence = decodeFenceMessage(stream, message);
     // If the stream starts after the wanted record, as for a migrated database, report the record
@@ -257,14 +257,14 @@ function follow(
       (place.before === undefined || fence.headCrc === place.before.crc);
     if (!isNext) {
       const expected = `fence ${place.fence} and record ${place.index - 1}`;
-      throw streamCorruption(stream.name, sequence, `the fence does not follow ${expected}`);
+      throw streamCorruptionError(stream.name, sequence, `the fence does not follow ${expected}`);
     }
     place.fence = sequence;
     return undefined;
   }
   const record = decodeRecordMessage(stream, message);
   const problem = recordProblem(record, place);
-  if (problem !== undefined) throw streamCorruption(stream.name, sequence, problem);
+  if (problem !== undefined) throw streamCorruptionError(stream.name, sequence, problem);
   place.before = record;
   place.index++;
   return record;

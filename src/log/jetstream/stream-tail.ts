@@ -6,19 +6,19 @@
  *   a record          ... fence | void × 15 | 41, 42      the head is 42; it names its fence
  *   part of a fence   ... 41, 42 | fence | void × k       the fence names its head, 42
  *
- * It is therefore enough to read the newest `fenceSpan` messages. If they include a fence, the log
- * ends before the fence and all later messages are void. Otherwise they end with records, which are
- * verified as a chain.
+ * It is therefore enough to read the newest `SEQUENCES_PER_FENCE` messages. If they include a
+ * fence, the log ends before the fence and all later messages are void. Otherwise they end with
+ * records, which are verified as a chain.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { fenceSpan } from "./fence.ts";
+import { SEQUENCES_PER_FENCE } from "./fence.ts";
 import type { Fence } from "./fence.ts";
 import { fetchMessage, fetchMessages } from "./fetch-message.ts";
 import {
   decodeFenceMessage,
   isFence,
   decodeRecordMessage,
-  streamCorruption,
+  streamCorruptionError,
   recordChainProblem,
 } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
@@ -56,7 +56,7 @@ export async function readTail(stream: ShardStream, clock: Clock): Promise<Strea
   }
   const newest = await readNewest(stream, clock, bounds);
   if (newest.length === 0) {
-    throw streamCorruption(stream.name, lastSequence, "the newest message was purged");
+    throw streamCorruptionError(stream.name, lastSequence, "the newest message was purged");
   }
   const fenceMessage = newest.find(isFence);
   if (fenceMessage !== undefined) {
@@ -70,11 +70,11 @@ export async function readTail(stream: ShardStream, clock: Clock): Promise<Strea
 }
 
 /** Returns the stream sequence of record `index`, given the fence under which it was written. */
-export function sequenceUnderFence(
+export function streamSequenceOfRecord(
   fence: { readonly sequence: number; readonly nextIndex: number },
   index: number,
 ): number {
-  return fence.sequence + fenceSpan + (index - fence.nextIndex);
+  return fence.sequence + SEQUENCES_PER_FENCE + (index - fence.nextIndex);
 }
 
 async function readNewest(
@@ -83,7 +83,7 @@ async function readNewest(
   bounds: { readonly firstSequence: number; readonly lastSequence: number },
 ): Promise<StreamMessage[]> {
   const to = bounds.lastSequence;
-  const from = Math.max(bounds.firstSequence, to - fenceSpan + 1);
+  const from = Math.max(bounds.firstSequence, to - SEQUENCES_PER_FENCE + 1);
   const newest: StreamMessage[] = [];
   for await (const message of fetchMessages(stream, clock, { from, to })) newest.push(message);
   return newest;
@@ -95,15 +95,19 @@ function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): S
   const fence = newest.at(-1)?.fence ?? 0;
   for (const message of newest) {
     // Skip the sequences directly after the fence, which never hold records.
-    if (message.sequence < fence + fenceSpan) continue;
+    if (message.sequence < fence + SEQUENCES_PER_FENCE) continue;
     const record = decodeRecordMessage(stream, message);
     const problem = head === undefined ? undefined : recordChainProblem(record, head);
-    if (problem !== undefined) throw streamCorruption(stream.name, message.sequence, problem);
+    if (problem !== undefined) throw streamCorruptionError(stream.name, message.sequence, problem);
     head = record;
   }
   if (head !== undefined && head.fence === fence) return head;
   const at = newest.at(-1)?.sequence ?? 0;
-  throw streamCorruption(stream.name, at, "the last message is neither a record nor near a fence");
+  throw streamCorruptionError(
+    stream.name,
+    at,
+    "the last message is neither a record nor near a fence",
+  );
 }
 
 async function headOfFence(
@@ -115,7 +119,7 @@ async function headOfFence(
   const head = decodeRecordMessage(stream, await fetchMessage(stream, clock, fence.headSequence));
   if (head.crc !== fence.headCrc || head.record.index !== fence.nextIndex - 1) {
     const problem = `it is not the record that the fence at ${fence.sequence} names`;
-    throw streamCorruption(stream.name, head.sequence, problem);
+    throw streamCorruptionError(stream.name, head.sequence, problem);
   }
   return head;
 }
@@ -128,7 +132,7 @@ async function fenceOfHead(
 ): Promise<Fence | undefined> {
   if (head.fence < firstSequence) return undefined;
   const fence = decodeFenceMessage(stream, await fetchMessage(stream, clock, head.fence));
-  if (sequenceUnderFence(fence, head.record.index) === head.sequence) return fence;
+  if (streamSequenceOfRecord(fence, head.record.index) === head.sequence) return fence;
   const problem = `record ${head.record.index} is out of place under the fence at ${head.fence}`;
-  throw streamCorruption(stream.name, head.sequence, problem);
+  throw streamCorruptionError(stream.name, head.sequence, problem);
 }

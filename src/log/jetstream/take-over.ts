@@ -17,7 +17,7 @@ import type { Epoch } from "../../base/ids.ts";
 import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { encodeFence, fenceSpan } from "./fence.ts";
+import { encodeFence, SEQUENCES_PER_FENCE } from "./fence.ts";
 import type { Fence } from "./fence.ts";
 import { isTransientReadError } from "./fetch-message.ts";
 import type { ShardStream } from "./shard-stream.ts";
@@ -91,7 +91,9 @@ function ownFence({ fence }: StreamTail, { writer }: WriterClaim): Fence | undef
 }
 
 function isVoidFull(tail: StreamTail): boolean {
-  return tail.fenceSequence === 0 || tail.lastSequence >= tail.fenceSequence + fenceSpan - 1;
+  return (
+    tail.fenceSequence === 0 || tail.lastSequence >= tail.fenceSequence + SEQUENCES_PER_FENCE - 1
+  );
 }
 
 function assertNotFenced(
@@ -158,7 +160,7 @@ async function placeFence(
 async function fillVoid(stream: ShardStream, tail: StreamTail): Promise<boolean> {
   const nothing = new Uint8Array(0);
   const outcomes = [];
-  const end = tail.fenceSequence + fenceSpan;
+  const end = tail.fenceSequence + SEQUENCES_PER_FENCE;
   for (let sequence = tail.lastSequence + 1; sequence < end; sequence++) {
     outcomes.push(stream.publish(sequence, 0, nothing));
   }

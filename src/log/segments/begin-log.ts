@@ -14,7 +14,7 @@ import { SegmentWriter } from "./segment-writer.ts";
  * Replaces the log in `directory` with an empty one whose first record will follow `before`. The
  * old segments are removed once the new segment is durable.
  */
-export async function beginLog(
+export async function createEmptyLogAfter(
   disk: Disk,
   {
     directory,

@@ -6,7 +6,7 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
-import { RecordStream } from "../record-stream.ts";
+import { RecordStreamDecoder } from "../record-stream.ts";
 import { LogCopyWriter } from "./copied-log.ts";
 import { PinnedLogReader } from "./pinned-log-reader.ts";
 import { PinnedSegments } from "./pinned-segments.ts";
@@ -39,11 +39,11 @@ test("PinnedLogReader reads what was trimmed meanwhile, and LogCopyWriter writes
 
   const records = read(3);
   let copy: LogCopyWriter | undefined;
-  let stream: RecordStream | undefined;
+  let stream: RecordStreamDecoder | undefined;
   await parts.disk.makeDirectory("copy");
   for await (const bytes of records.bytes()) {
     copy ??= await LogCopyWriter.begin({ ...parts, directory: "copy" }, records.before);
-    stream ??= new RecordStream(records.before, bodyBytesMax);
+    stream ??= new RecordStreamDecoder(records.before, bodyBytesMax);
     for (const half of [bytes.subarray(0, 500), bytes.subarray(500)]) {
       for (const record of stream.add(half)) await copy.append(record);
     }
@@ -101,7 +101,7 @@ test("PinnedLogReader begins in the middle of a long segment, and reports damage
   await held.close();
 });
 
-test("RecordStream refuses a record that does not follow", async () => {
-  const stream = new RecordStream({ index: 0, chain: 0 }, bodyBytesMax);
+test("RecordStreamDecoder refuses a record that does not follow", async () => {
+  const stream = new RecordStreamDecoder({ index: 0, chain: 0 }, bodyBytesMax);
   assert.throws(() => [...stream.add(Buffer.alloc(40, 1))], hasCode("CORRUPTION"));
 });

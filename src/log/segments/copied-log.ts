@@ -6,7 +6,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import { recordBytes } from "../record.ts";
+import { encodedRecordView } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import { LogEndFile } from "./log-end.ts";
 import {
@@ -24,7 +24,7 @@ const writeBytes = 1024 * 1024;
 /** The maximum number of records in one write. */
 const writeRecords = 1000;
 
-interface CopiedLogParts {
+interface LogCopyDependencies {
   readonly disk: Disk;
   readonly random: Random;
   /** The target directory, which must exist and be empty. */
@@ -32,7 +32,7 @@ interface CopiedLogParts {
 }
 
 export class LogCopyWriter {
-  readonly #parts: CopiedLogParts;
+  readonly #parts: LogCopyDependencies;
   readonly #end: LogEndFile;
   #writer: SegmentWriter;
   /** The position of the last record that was written to the file. */
@@ -42,7 +42,7 @@ export class LogCopyWriter {
   #waitingBytes = 0;
 
   private constructor(
-    parts: CopiedLogParts,
+    parts: LogCopyDependencies,
     { end, writer }: { readonly end: LogEndFile; readonly writer: SegmentWriter },
   ) {
     this.#parts = parts;
@@ -53,7 +53,7 @@ export class LogCopyWriter {
   }
 
   /** Begins a log whose first record follows `before`. */
-  static async begin(parts: CopiedLogParts, before: LogPosition): Promise<LogCopyWriter> {
+  static async begin(parts: LogCopyDependencies, before: LogPosition): Promise<LogCopyWriter> {
     const end = await LogEndFile.open(parts.disk, parts.directory);
     const writer = await beginSegment(parts, before, end);
     return new LogCopyWriter(parts, { end, writer });
@@ -71,7 +71,7 @@ export class LogCopyWriter {
   async append(record: DecodedRecord): Promise<void> {
     assert(record.record.index === this.#head.index + 1, "Records are copied densely");
     assert(record.chain === this.#head.chain, "Records are copied with those before them");
-    this.#waiting.push(recordBytes(record));
+    this.#waiting.push(encodedRecordView(record));
     this.#waitingBytes += record.byteLength;
     this.#head = positionAfter(record);
     if (this.#waitingBytes >= writeBytes || this.#waiting.length >= writeRecords) {
@@ -121,7 +121,7 @@ export class LogCopyWriter {
 }
 
 function beginSegment(
-  { disk, random, directory }: CopiedLogParts,
+  { disk, random, directory }: LogCopyDependencies,
   before: LogPosition,
   end: LogEndFile,
 ): Promise<SegmentWriter> {

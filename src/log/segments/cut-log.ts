@@ -13,11 +13,11 @@
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { changeAndSync } from "../../ports/whole-file.ts";
-import { beginLog } from "./begin-log.ts";
+import { createEmptyLogAfter } from "./begin-log.ts";
 import { listSegmentFiles } from "./log-directory.ts";
 import { LogEndFile, describeMissingLogEnd, readLogEnd } from "./log-end.ts";
 import { findNewestSegment, positionOfNewLog } from "./open-segments.ts";
-import { bodyBytesMax } from "./segment-appender.ts";
+import { RECORD_BODY_BYTES_MAX } from "./segment-appender.ts";
 import { verifySegments } from "./verify-segments.ts";
 import type { LogProblem, SegmentReport } from "./verify-segments.ts";
 
@@ -103,12 +103,12 @@ export async function truncateLog(
   const { at, appliedIndex } = cut;
   await disk.makeDirectory(directory);
   if (at !== undefined) await removeFrom(disk, directory, at);
-  const newest = await findNewestSegment(disk, directory, bodyBytesMax);
+  const newest = await findNewestSegment(disk, directory, RECORD_BODY_BYTES_MAX);
   const position = newest?.tail.position ?? positionOfNewLog;
   const head = position.index;
   if (head < appliedIndex || newest === undefined) {
     const before = { ...position, index: appliedIndex, chain: 0 };
-    await beginLog(disk, { directory, before, random });
+    await createEmptyLogAfter(disk, { directory, before, random });
     return;
   }
   const end = await LogEndFile.open(disk, directory);

@@ -12,7 +12,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readTailOfSegmentFile } from "./open-segments.ts";
-import { bodyBytesMax } from "./segment-appender.ts";
+import { RECORD_BODY_BYTES_MAX } from "./segment-appender.ts";
 import { parseOldSegmentName, parseSegmentName, segmentName } from "./segment-format.ts";
 
 /** A segment file under its new or its old name. */
@@ -94,7 +94,11 @@ async function renameSegments(disk: Disk, directory: string): Promise<void> {
 }
 
 async function holdsRecords(disk: Disk, { path, firstIndex }: SegmentFileEntry): Promise<boolean> {
-  const tail = await readTailOfSegmentFile(disk, { path, firstIndex, bodyBytesMax });
+  const tail = await readTailOfSegmentFile(disk, {
+    path,
+    firstIndex,
+    bodyBytesMax: RECORD_BODY_BYTES_MAX,
+  });
   return tail !== undefined && tail.position.index >= firstIndex;
 }
 

@@ -10,11 +10,11 @@ import type { CronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { DiskFile } from "../../ports/disk.ts";
-import { recordBytes } from "../record.ts";
+import { encodedRecordView } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import type { PinnedSegments } from "./pinned-segments.ts";
 import { readSegmentHeader } from "./open-segments.ts";
-import { bodyBytesMax } from "./segment-appender.ts";
+import { RECORD_BODY_BYTES_MAX } from "./segment-appender.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { LogPosition, SegmentHeader } from "./segment-format.ts";
 import { positionAfter, SegmentScanner } from "./segment-scanner.ts";
@@ -99,7 +99,7 @@ export class PinnedLogReader {
           const isWanted = each.record.index > this.#range.after;
           if (isWanted) this.#before ??= this.#position;
           this.#position = positionAfter(each);
-          if (isWanted) yield recordBytes(each);
+          if (isWanted) yield encodedRecordView(each);
         }
         continue;
       }
@@ -160,7 +160,7 @@ export class PinnedLogReader {
 }
 
 function scannerFrom(file: DiskFile, salt: Buffer, start: ScanStart): SegmentScanner {
-  return new SegmentScanner(file, { salt, bodyBytesMax, start });
+  return new SegmentScanner(file, { salt, bodyBytesMax: RECORD_BODY_BYTES_MAX, start });
 }
 
 /**

@@ -45,7 +45,7 @@ export interface SegmentLogSettings {
   readonly flushIntervalMs: number;
 }
 
-export interface SegmentLogComponents {
+export interface SegmentLogDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
@@ -59,11 +59,11 @@ export interface AppenderEvents {
   synced(durationMs: number): void;
 }
 
-export const bodyBytesMax = 64 * 1024 * 1024;
+export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * The limit on pending appends: one write in flight, plus enough records to fill the next write.
  */
-export const inFlightMax = 4;
+export const APPENDS_IN_FLIGHT_MAX = 4;
 
 interface PendingAppend {
   readonly chunks: readonly Uint8Array[];
@@ -75,7 +75,7 @@ interface PendingAppend {
 }
 
 export class SegmentAppender {
-  readonly #components: SegmentLogComponents;
+  readonly #components: SegmentLogDependencies;
   readonly #directory: string;
   readonly #settings: SegmentLogSettings;
   readonly #events: AppenderEvents;
@@ -102,7 +102,7 @@ export class SegmentAppender {
   #needsClosingMark = false;
 
   constructor(
-    components: SegmentLogComponents,
+    components: SegmentLogDependencies,
     state: {
       readonly directory: string;
       readonly settings: SegmentLogSettings;
@@ -137,12 +137,12 @@ export class SegmentAppender {
     if (this.#closing !== undefined) throw closedError();
     if (this.#broken !== undefined) throw this.#broken;
     const bodyBytes = chunksByteLength(record.chunks);
-    if (bodyBytes > bodyBytesMax) {
-      const state = `${bodyBytes} bytes, at most ${bodyBytesMax} fit`;
+    if (bodyBytes > RECORD_BODY_BYTES_MAX) {
+      const state = `${bodyBytes} bytes, at most ${RECORD_BODY_BYTES_MAX} fit`;
       throw new CronosError("TOO_LARGE", `Record ${record.index} cannot be appended: ${state}`);
     }
     assert(record.index === this.#tip.index + 1, "Records are appended densely");
-    assert(this.#inFlight < inFlightMax, "At most inFlightMax appends may be in flight");
+    assert(this.#inFlight < APPENDS_IN_FLIGHT_MAX, "At most inFlightMax appends may be in flight");
     const { bytes, crc } = encodeRecordHeader(record, this.#tip.chain);
     const { index, time, epoch } = record;
     this.#tip = { index, chain: crc, time, epoch };
@@ -370,7 +370,7 @@ export class SegmentAppender {
     const { position, offset } = this.#synced;
     if (position.index === this.#head.index) return;
     const start = { offset, index: position.index, chain: position.chain };
-    await this.#writer.rewriteFrom(start, bodyBytesMax);
+    await this.#writer.rewriteFrom(start, RECORD_BODY_BYTES_MAX);
     this.#synced = { position: this.#head, offset: this.#writer.offset };
   }
 

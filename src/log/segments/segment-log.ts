@@ -18,8 +18,12 @@ import { withReadOnlyFile } from "../../ports/whole-file.ts";
 import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
 import { openSegments } from "./open-segments.ts";
 import type { OpenedSegments, TornTail } from "./open-segments.ts";
-import { bodyBytesMax, inFlightMax, SegmentAppender } from "./segment-appender.ts";
-import type { SegmentLogComponents, SegmentLogSettings } from "./segment-appender.ts";
+import {
+  RECORD_BODY_BYTES_MAX,
+  APPENDS_IN_FLIGHT_MAX,
+  SegmentAppender,
+} from "./segment-appender.ts";
+import type { SegmentLogDependencies, SegmentLogSettings } from "./segment-appender.ts";
 import { segmentName } from "./segment-format.ts";
 import { readSegment } from "./segment-reader.ts";
 import type { SegmentFile } from "./segment-reader.ts";
@@ -42,7 +46,7 @@ const settingsDefault: SegmentLogSettings = {
 /** Opens the log in `directory`, which is created if it is missing. Throws CORRUPTION, or IO. */
 export async function openSegmentLog(
   directory: string,
-  components: SegmentLogComponents,
+  components: SegmentLogDependencies,
   settings: Partial<SegmentLogSettings> = {},
 ): Promise<SegmentLog> {
   const all = { ...settingsDefault, ...settings };
@@ -50,7 +54,7 @@ export async function openSegmentLog(
   const opened = await openSegments(disk, {
     directory,
     salt: () => Buffer.from(random.bytes(8)),
-    bodyBytesMax,
+    bodyBytesMax: RECORD_BODY_BYTES_MAX,
     writer: {
       durableWrites: all.fsyncMode !== "periodic",
       segmentBytes: all.segmentBytes,
@@ -60,8 +64,8 @@ export async function openSegmentLog(
 }
 
 export class SegmentLog implements Log {
-  readonly bodyBytesMax = bodyBytesMax;
-  readonly inFlightMax = inFlightMax;
+  readonly bodyBytesMax = RECORD_BODY_BYTES_MAX;
+  readonly inFlightMax = APPENDS_IN_FLIGHT_MAX;
   /** The torn write that was truncated when the log was opened, if there was one. */
   readonly tornTail: TornTail | undefined;
   readonly #directory: string;
@@ -79,7 +83,7 @@ export class SegmentLog implements Log {
   constructor(
     directory: string,
     parts: {
-      readonly components: SegmentLogComponents;
+      readonly components: SegmentLogDependencies;
       readonly settings: SegmentLogSettings;
       readonly opened: OpenedSegments;
     },
@@ -185,7 +189,13 @@ export class SegmentLog implements Log {
       throw new CronosError("OUT_OF_RANGE", `Record ${from} cannot be read: ${state}`);
     }
     const { indexIntervalBytes } = this.#settings;
-    const read = { from, until, bodyBytesMax, indexIntervalBytes, chainBefore };
+    const read = {
+      from,
+      until,
+      bodyBytesMax: RECORD_BODY_BYTES_MAX,
+      indexIntervalBytes,
+      chainBefore,
+    };
     return readSegment(this.#disk, segment, read);
   }
 

@@ -20,7 +20,7 @@ export interface SegmentFile {
   readonly sparseIndex: SparseIndex;
 }
 
-export interface SegmentRead {
+export interface SegmentReadOptions {
   /** First and last index that are wanted; both are in this segment. */
   readonly from: number;
   readonly until: number;
@@ -37,7 +37,7 @@ export interface SegmentRead {
 export async function* readSegment(
   disk: Disk,
   segment: SegmentFile,
-  read: SegmentRead,
+  read: SegmentReadOptions,
 ): AsyncGenerator<ScannedWrite, number> {
   const file = await openForReading(disk, segment.path);
   try {
@@ -75,7 +75,7 @@ export async function* readSegment(
  */
 async function seek(
   file: DiskFile,
-  at: { segment: SegmentFile; header: SegmentHeader; read: SegmentRead },
+  at: { segment: SegmentFile; header: SegmentHeader; read: SegmentReadOptions },
 ): Promise<ScanStart> {
   const { reached } = at.segment.sparseIndex;
   if (reached?.index === at.read.from - 1) return reached;

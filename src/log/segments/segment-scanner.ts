@@ -6,7 +6,7 @@
  * Record bodies stay valid, because the read buffers are never reused.
  */
 import type { DiskFile } from "../../ports/disk.ts";
-import { chainProblem, decodeRecord, isAllZeros } from "../record.ts";
+import { describeChainMismatch, decodeRecord, isAllZeros } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import { decodeWriteMark, writeMarkBytes } from "./segment-format.ts";
 import type { LogPosition, WriteMark } from "./segment-format.ts";
@@ -121,7 +121,7 @@ export class SegmentScanner {
     while (at < bytes.length) {
       const decoded = decodeRecord(bytes, at, this.#options.bodyBytesMax);
       const problem =
-        decoded.kind === "record" ? chainProblem(decoded, previous) : describe(decoded);
+        decoded.kind === "record" ? describeChainMismatch(decoded, previous) : describe(decoded);
       if (decoded.kind !== "record" || problem !== undefined) {
         return this.#fault(this.#offset + at, mark.byteLength, problem ?? "no record");
       }

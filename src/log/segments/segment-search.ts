@@ -18,7 +18,7 @@ const probeWindowBytes = 256 * 1024;
  * The write marks (write headers) found near the end of a segment. Their writes are not verified
  * yet.
  */
-export interface TailMarks {
+export interface TailWriteMarks {
   /** The header of the last write in the file. */
   readonly last: WriteMarkAtOffset;
   /**
@@ -32,11 +32,13 @@ export interface TailMarks {
  * last mark declares durable. A scan from that write covers at least one record and everything that
  * may be torn. If `from` is undefined, the segment must be scanned from its header.
  */
-export async function findTailMarks(
+export async function findTailWriteMarks(
   file: DiskFile,
   size: number,
   salt: Buffer,
-): Promise<TailMarks | { readonly last: WriteMarkAtOffset | undefined; readonly from: undefined }> {
+): Promise<
+  TailWriteMarks | { readonly last: WriteMarkAtOffset | undefined; readonly from: undefined }
+> {
   let last: WriteMarkAtOffset | undefined;
   let end = size;
   while (end > segmentHeaderBytes) {

@@ -22,7 +22,7 @@ import type { DiskFile } from "../../ports/disk.ts";
 import { isAllZeros } from "../record.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { LogPosition, WriteMarkAtOffset, SegmentHeader } from "./segment-format.ts";
-import { findTailMarks } from "./segment-search.ts";
+import { findTailWriteMarks } from "./segment-search.ts";
 import { positionAfter, SegmentScanner } from "./segment-scanner.ts";
 import type { ScanFault, ScanStart } from "./segment-scanner.ts";
 
@@ -63,7 +63,7 @@ export async function readSegmentTail(
 ): Promise<SegmentTail> {
   const { salt, before } = header;
   const size = await file.size();
-  const { last, from } = await findTailMarks(file, size, salt);
+  const { last, from } = await findTailWriteMarks(file, size, salt);
   const first = known ?? { ...before, offset: segmentHeaderBytes };
   const start =
     from === undefined || from.offset < first.offset

@@ -10,7 +10,7 @@ import type { Disk, DiskFile } from "../../ports/disk.ts";
 import type { LogRecord } from "../log.ts";
 import { listSegmentFiles } from "./log-directory.ts";
 import { readSegmentHeader } from "./open-segments.ts";
-import { bodyBytesMax } from "./segment-appender.ts";
+import { RECORD_BODY_BYTES_MAX } from "./segment-appender.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { SegmentHeader } from "./segment-format.ts";
 import { SegmentScanner } from "./segment-scanner.ts";
@@ -161,7 +161,11 @@ class SegmentVerification {
     const { salt, before } = header;
     let start: ScanStart = { ...before, offset: segmentHeaderBytes };
     for (;;) {
-      const scanner = new SegmentScanner(this.#file, { salt, bodyBytesMax, start });
+      const scanner = new SegmentScanner(this.#file, {
+        salt,
+        bodyBytesMax: RECORD_BODY_BYTES_MAX,
+        start,
+      });
       const stop = await this.#scanWrites(scanner);
       const range = { start: stop.offset + 1, end: bytes, salt };
       const next = await findFirstWriteMark(this.#file, range);
@@ -204,7 +208,10 @@ class SegmentVerification {
     stop: ScanEnd | ScanFault,
   ): Promise<boolean> {
     try {
-      const tail = await readSegmentTail(this.#file, header, { bodyBytesMax, known });
+      const tail = await readSegmentTail(this.#file, header, {
+        bodyBytesMax: RECORD_BODY_BYTES_MAX,
+        known,
+      });
       if (tail.offset !== (stop.kind === "end" ? stop.offset : stop.writeOffset)) return false;
       this.#tornTailBytes = tail.tornBytes;
       return true;

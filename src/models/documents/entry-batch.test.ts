@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { keyBytes, keyU32 } from "../../base/key.ts";
+import { encodeKeyBytes, keyU32 } from "../../base/key.ts";
 import { IndexEntryBatch } from "./entry-batch.ts";
 
 /** Returns the number of steps of the sort. */
@@ -20,7 +20,9 @@ function check(keys: readonly string[]): number {
 }
 
 test("IndexEntryBatch returns its entries in the order of their row keys", () => {
-  const key = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 5 }).map(keyBytes);
+  const key = fc
+    .string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 5 })
+    .map(encodeKeyBytes);
   const keys = fc.array(key, { maxLength: 200, size: "max" });
   fc.assert(fc.property(keys, (given) => void check(given)));
 });

@@ -11,7 +11,7 @@
  *   a wrong count of keys            recounted
  */
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, keyBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -106,7 +106,7 @@ interface FoundKey {
 }
 
 function countFieldRows(view: ReadView, { space, tail }: Omit<FoundKey, "header">): number {
-  return countRows(view, space.fields + keyBytes(tail));
+  return countRows(view, space.fields + encodeKeyBytes(tail));
 }
 
 function collectionFault({ space, tail, header }: FoundKey, fault: CollectionFault): KeysFault {

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
-import { keyBytes } from "../../base/key.ts";
+import { encodeKeyBytes } from "../../base/key.ts";
 import {
   copyKey,
   deleteKey,
@@ -155,7 +155,7 @@ class Pair {
       assert.ok(names.includes(key));
       const expiry = headerExpiry(value);
       if (expiry !== 0) assert.ok(tip.get(space.expiry(key, expiry)) !== undefined);
-      if (headerType(value) === keyTypes.hash) fieldPrefixes.add(keyBytes(tail));
+      if (headerType(value) === keyTypes.hash) fieldPrefixes.add(encodeKeyBytes(tail));
     }
     assert.equal(countKeys(tip, space), headers);
     for (const [row] of tip.range(space.fields, space.fieldsEnd)) {

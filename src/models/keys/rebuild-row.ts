@@ -6,7 +6,7 @@
  *   expiry   recreated, since its value is always empty
  */
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, keyBytes, readKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyBytes, readKeyU32 } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { findExpiry } from "./damaged-key.ts";
 import { headerSize, keyTypes, writeHeaderStart } from "./header.ts";
@@ -26,7 +26,7 @@ function rebuildHeader(view: ReadView, row: Key): Uint8Array | undefined {
   const key = row.slice(space.headers.length);
   // A long key cannot be rebuilt, because only the header had its full name.
   if (key.length >= SHORTENED_NAME_BYTES) return undefined;
-  const fields = space.fields + keyBytes(key);
+  const fields = space.fields + encodeKeyBytes(key);
   let count = 0;
   for (const _ of view.range(fields, keyAfterPrefix(fields))) count++;
   if (count === 0) return undefined;

@@ -26,7 +26,7 @@ import type { Key } from "../../base/key.ts";
 import {
   joinKey,
   keyAfterPrefix,
-  keyBytes,
+  encodeKeyBytes,
   keyU32,
   keyU48,
   keyU8,
@@ -114,7 +114,7 @@ export class Keyspace {
 
   /** Returns the row key prefix of a hash's fields. */
   hashFields(key: Key): Key {
-    return this.fields + keyBytes(shortenLongName(key));
+    return this.fields + encodeKeyBytes(shortenLongName(key));
   }
 
   /** Returns the row key of a key's entry in the expiry index. */

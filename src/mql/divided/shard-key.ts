@@ -2,7 +2,7 @@
  * Implements shard keys: the fields whose hash assigns each document of a divided collection to a
  * hash slot.
  */
-import { crc16OfLatin1, SLOT_COUNT } from "../../base/crc16.ts";
+import { crc16OfLatin1, HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
 import { areEqual } from "../../bson/compare.ts";
 import {
@@ -98,7 +98,7 @@ export class ShardKey {
  * where existing documents are stored.
  */
 function slotOfKey(key: Key): number {
-  return crc16OfLatin1(key) % SLOT_COUNT;
+  return crc16OfLatin1(key) % HASH_SLOT_COUNT;
 }
 
 function keyAt(document: Buffer, names: readonly Buffer[]): Key {

@@ -1,5 +1,5 @@
 /** Validates the dates, time zones and time units that operators take as arguments. */
-import { TIME_MAX } from "../../base/time-zone.ts";
+import { ZONED_TIME_MS_MAX } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate, ObjectId, Timestamp, typeNameOfValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -24,7 +24,7 @@ export function objectIdTime({ hex }: ObjectId): number {
 
 /** Returns `ms`, or throws if it is outside the supported range of dates. */
 export function requireTimeInRange(ms: number): number {
-  if (Math.abs(ms) <= TIME_MAX) return ms;
+  if (Math.abs(ms) <= ZONED_TIME_MS_MAX) return ms;
   throw mqlError("Overflow", `Date is outside of the supported range: ${ms} ms`);
 }
 

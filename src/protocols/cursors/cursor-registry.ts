@@ -5,7 +5,7 @@
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
 
-export interface CursorRules<Cursor> {
+export interface CursorRegistryOptions<Cursor> {
   /** The maximum number of cursors. Adding another closes the least recently used cursor. */
   readonly countMax: number;
   readonly idleMs: number;
@@ -22,12 +22,12 @@ interface Entry<Cursor> {
 
 export class CursorRegistry<Id, Cursor> {
   readonly #clock: Clock;
-  readonly #rules: CursorRules<Cursor>;
+  readonly #rules: CursorRegistryOptions<Cursor>;
   /** The cursors, ordered from least to most recently used. */
   readonly #entries = new Map<Id, Entry<Cursor>>();
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, rules: CursorRules<Cursor>) {
+  constructor(clock: Clock, rules: CursorRegistryOptions<Cursor>) {
     this.#clock = clock;
     this.#rules = rules;
   }

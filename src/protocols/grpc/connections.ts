@@ -11,25 +11,25 @@ import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import { openPort } from "../open-port.ts";
-import type { ClientSocket, OpenedPort, OpenPort } from "../open-port.ts";
+import type { ClientSocket, OpenedPort, PortOpener } from "../open-port.ts";
 import { TlsPort } from "../tls-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
-import { ForwardedCalls } from "./forward-calls.ts";
-import { rejectPlaintextConnections } from "./refuse-plain.ts";
+import { LeaderCallForwarder } from "./forward-calls.ts";
+import { createPlaintextRejecter } from "./refuse-plain.ts";
 
 export class GrpcConnections {
   /** The bound address, as "host:port". */
   readonly address: string;
   readonly #port: OpenedPort;
   readonly #sockets: ReadonlySet<ClientSocket>;
-  readonly #forwarded: ForwardedCalls | undefined;
+  readonly #forwarded: LeaderCallForwarder | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(parts: {
     readonly address: string;
     readonly port: OpenedPort;
     readonly sockets: ReadonlySet<ClientSocket>;
-    readonly forwarded: ForwardedCalls | undefined;
+    readonly forwarded: LeaderCallForwarder | undefined;
   }) {
     this.address = parts.address;
     this.#port = parts.port;
@@ -66,7 +66,7 @@ export interface ConnectionOptions {
   readonly tls?: ListenerTls | undefined;
   readonly clock: Clock;
   /** Opens the port. By default, this process binds it. */
-  readonly openPort?: OpenPort | undefined;
+  readonly openPort?: PortOpener | undefined;
   /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
   readonly onConnection?: (socket: ClientSocket) => void;
@@ -105,12 +105,12 @@ async function listenAt(server: Server, options: ConnectionOptions): Promise<Grp
   };
   const serveHere = (socket: Duplex): void => injector.injectConnection(socket);
   const { leader } = options;
-  const forwarded = leader && new ForwardedCalls({ leader, serveHere });
+  const forwarded = leader && new LeaderCallForwarder({ leader, serveHere });
   const serve = (socket: ClientSocket): void => {
     if (forwarded === undefined) serveHere(socket);
     else forwarded.take(socket);
   };
-  const plain = tls?.isOnly === true ? rejectPlaintextConnections() : serve;
+  const plain = tls?.isOnly === true ? createPlaintextRejecter() : serve;
   const gate = tls && new TlsPort({ tls, clock, protocols: ["h2"], secure: serve, plain });
   const accept = (socket: Socket): void => {
     add(socket);

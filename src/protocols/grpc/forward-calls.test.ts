@@ -5,7 +5,7 @@ import { status } from "@grpc/grpc-js";
 import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
 import { GrpcCaller, nextStreamMessage } from "../../../test/support/grpc-caller.ts";
 
-test("ForwardedCalls forwards calls and streams, with their errors", async (t) => {
+test("LeaderCallForwarder forwards calls and streams, with their errors", async (t) => {
   const { grpc, led, state, loseLeader } = await startLeaderAndFollower(t);
   const caller = new GrpcCaller(grpc);
   t.after(() => caller.close());
@@ -30,7 +30,7 @@ test("ForwardedCalls forwards calls and streams, with their errors", async (t) =
   assert.equal((topics as object[]).length, 1);
 });
 
-test("ForwardedCalls survives connections that close immediately", async (t) => {
+test("LeaderCallForwarder survives connections that close immediately", async (t) => {
   const { grpc, state } = await startLeaderAndFollower(t);
   const caller = new GrpcCaller(grpc);
   t.after(() => caller.close());
@@ -42,7 +42,7 @@ test("ForwardedCalls survives connections that close immediately", async (t) => 
   await caller.call("TopicService", "ListTopics");
 });
 
-test("ForwardedCalls serves stale reads locally", async (t) => {
+test("LeaderCallForwarder serves stale reads locally", async (t) => {
   const { grpc, old, led, state, loseLeader } = await startLeaderAndFollower(t);
   await led.events.configureTopic("new", {});
   await old.events.configureTopic("old", {});

@@ -40,7 +40,7 @@ export interface ForwardOptions {
   readonly serveHere: (connection: Duplex) => void;
 }
 
-export class ForwardedCalls {
+export class LeaderCallForwarder {
   readonly #options: ForwardOptions;
   readonly #server = createServer({ settings: http2Settings });
   readonly #sessions = new Set<ServerHttp2Session>();

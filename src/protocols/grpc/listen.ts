@@ -24,11 +24,11 @@ import { traceCalls } from "./call-spans.ts";
 import { acceptConnections } from "./connections.ts";
 import { requestBytesMax } from "./envelopes/envelope.ts";
 import { EnvelopeServer } from "./envelopes/envelope-server.ts";
-import { Clients } from "../clients.ts";
-import type { LeaderRoute, MetaRoute } from "../leader-route.ts";
-import type { ClientSocket, OpenPort } from "../open-port.ts";
+import { ClientRegistry } from "../clients.ts";
+import type { LeaderRoute, MetaShardRoute } from "../leader-route.ts";
+import type { ClientSocket, PortOpener } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
-import { withRequestSizes } from "./services/call-limits.ts";
+import { withRequestSizeTracking } from "./services/call-limits.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
 import { directCallPath } from "./messages/direct-calls.ts";
 import { fieldLimitInterceptor, withFieldLimit } from "./messages/field-limit.ts";
@@ -44,7 +44,7 @@ import { dispatchByNamespace } from "./services/namespace-handlers.ts";
 import { partitionServiceHandlers } from "./services/partition-service.ts";
 import { fullServiceName, serviceDefinition, serviceNames } from "./messages/proto-file.ts";
 import type { ServiceName } from "./messages/proto-file.ts";
-import { isRelayedRpc, RelayedCalls } from "./relay-calls.ts";
+import { isRelayedRpc, MetaShardCallRelay } from "./relay-calls.ts";
 import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
@@ -81,13 +81,13 @@ export interface GrpcListenOptions {
    * The client registry that the server's listeners share. If omitted, the listener creates its
    * own.
    */
-  readonly clients?: Clients;
+  readonly clients?: ClientRegistry;
   /** Opens the port. By default, this process binds it. */
-  readonly openPort?: OpenPort | undefined;
+  readonly openPort?: PortOpener | undefined;
   /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
   /** The route to the meta shard. It is set only in the processes of the other shards. */
-  readonly front?: MetaRoute | undefined;
+  readonly front?: MetaShardRoute | undefined;
   /** Called when a call has ended. */
   readonly onCall?: (observation: CallObservation) => void;
 }
@@ -112,7 +112,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   const live = new LongLivedCalls();
   const settings = { ...serverOptions, ...keepalive, interceptors: interceptors(options) };
   const server = new EnvelopeServer(settings, live, engine.shards?.locator?.token);
-  const relayed = options.front && new RelayedCalls(options.front, live);
+  const relayed = options.front && new MetaShardCallRelay(options.front, live);
   addServices(server, engine, { live, relayed });
   const services = serviceNames.map(fullServiceName);
   // "" stands for the whole server.
@@ -153,7 +153,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
 function interceptors(options: GrpcListenOptions): ServerInterceptor[] {
   const { clock, engine, clients, onCall, front } = options;
   const { users, limits } = engine;
-  const all = clients ?? new Clients(clock, users);
+  const all = clients ?? new ClientRegistry(clock, users);
   const open = callTrackingInterceptor({ clock, users, limits, onCall, clients: all });
   const own = [...(isTracing() ? [traceCalls] : []), fieldLimitInterceptor, open];
   if (front === undefined) return own;
@@ -165,12 +165,15 @@ function interceptors(options: GrpcListenOptions): ServerInterceptor[] {
 function addServices(
   server: Server,
   engine: GrpcEngine,
-  { live, relayed }: { readonly live: LongLivedCalls; readonly relayed: RelayedCalls | undefined },
+  {
+    live,
+    relayed,
+  }: { readonly live: LongLivedCalls; readonly relayed: MetaShardCallRelay | undefined },
 ): void {
   const serve = (all: ServiceDefinition, handlers: UntypedServiceImplementation): void => {
     const own = relayed?.addTo(server, all) ?? all;
     if (Object.keys(own).length === 0) return;
-    server.addService(withFieldLimit(withRequestSizes(own, engine.limits)), handlers);
+    server.addService(withFieldLimit(withRequestSizeTracking(own, engine.limits)), handlers);
   };
   const add = (name: ServiceName, make: Parameters<typeof dispatchByNamespace>[1]): void => {
     const isEvents = name === "EventService";

@@ -8,7 +8,7 @@ const idleMsMax = 5_000;
 const text = "This port accepts TLS only (--tls-only): connect with TLS";
 
 /** Returns the handler for plaintext connections. */
-export function rejectPlaintextConnections(): (socket: Socket) => void {
+export function createPlaintextRejecter(): (socket: Socket) => void {
   const server = createServer();
   server.on("session", (session) => {
     session.setTimeout(idleMsMax, () => session.destroy());

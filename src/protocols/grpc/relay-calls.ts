@@ -9,7 +9,7 @@ import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 
 import { Metadata, status } from "@grpc/grpc-js";
 import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
 import { toCronosError } from "../../base/errors.ts";
-import type { MetaRoute } from "../leader-route.ts";
+import type { MetaShardRoute } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { notRunTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
 import { directCallPath } from "./messages/direct-calls.ts";
@@ -35,13 +35,13 @@ export function isRelayedRpc(path: string): boolean {
   return path !== directCallPath && !localRpcPattern.test(path);
 }
 
-export class RelayedCalls {
-  readonly #route: MetaRoute;
+export class MetaShardCallRelay {
+  readonly #route: MetaShardRoute;
   readonly #live: LongLivedCalls;
   /** The client connections by peer address. Each has its own session to the meta shard. */
   readonly #peers = new Map<string, Peer>();
 
-  constructor(route: MetaRoute, live: LongLivedCalls) {
+  constructor(route: MetaShardRoute, live: LongLivedCalls) {
     this.#route = route;
     this.#live = live;
   }

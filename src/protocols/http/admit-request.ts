@@ -59,7 +59,7 @@ export function admitEvents({ limits, caller }: HttpBackend, events: number): vo
  * Counts body bytes that were not known when the request was admitted. Returns the number of
  * milliseconds to wait before reading more of the body.
  */
-export function chargeBytes({ limits, caller }: HttpBackend, bytes: number): number {
+export function chargeBodyBytes({ limits, caller }: HttpBackend, bytes: number): number {
   if (limits?.isOn !== true || caller === undefined) return 0;
   return limits.charge({ account: caller.account, namespaces: [caller.namespace] }, { bytes });
 }

@@ -112,7 +112,7 @@ type Handle = (
 ) => Promise<RouteResult>;
 
 /** Wraps a route's handler so that it records an audit entry before it responds. */
-export function auditedHandler(route: Route): Handle {
+export function withAuditLogging(route: Route): Handle {
   const { operation } = route;
   const name = route.aliasOf ?? route.name;
   if (operation?.audit === undefined && !Object.hasOwn(entries, name)) {

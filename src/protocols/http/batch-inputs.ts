@@ -5,7 +5,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { BatchError, BatchReceipt, EventInput } from "../../engine/events/events-api.ts";
 import type { EventBody } from "./event-json.ts";
-import { eventInput } from "./event-json.ts";
+import { eventInputFromBody } from "./event-json.ts";
 import type { Validator, ValueOf } from "./schema.ts";
 
 export interface BatchOptions {
@@ -15,7 +15,7 @@ export interface BatchOptions {
   readonly check: Validator<ValueOf<typeof EventBody>>;
 }
 
-export class BatchInputs {
+export class ValidatedEventBatch {
   /** The valid events, to be passed to the engine. */
   readonly valid: EventInput[] = [];
   readonly #options: BatchOptions;
@@ -32,7 +32,7 @@ export class BatchInputs {
     const index = this.valid.length + this.#errors.length;
     const field = `body.events.${index}`;
     try {
-      this.valid.push(eventInput(check(event, field), { topic, now, field }));
+      this.valid.push(eventInputFromBody(check(event, field), { topic, now, field }));
       this.#positions.push(index);
     } catch (thrown) {
       const { kind, code, message } = toCronosError(thrown);

@@ -5,14 +5,14 @@ import type { Socket } from "node:net";
 import { test } from "node:test";
 import fastify from "fastify";
 import { TOTAL_BODY_BYTES_MAX, limitTotalBodyBytes } from "./body-budget.ts";
-import { httpError } from "./http-errors.ts";
+import { toHttpError } from "./http-errors.ts";
 
 test("limitTotalBodyBytes() rejects a large body while other bodies use up the capacity", async (t) => {
   const server = fastify({ bodyLimit: TOTAL_BODY_BYTES_MAX * 2 });
   t.after(() => server.close());
   limitTotalBodyBytes(server);
   server.setErrorHandler((error, _request, reply) => {
-    return reply.code(httpError(error, { bytesMax: 0 }).status).send("");
+    return reply.code(toHttpError(error, { bytesMax: 0 }).status).send("");
   });
   server.post("/", async () => "read");
   const port = Number(new URL(await server.listen({ port: 0, host: "127.0.0.1" })).port);

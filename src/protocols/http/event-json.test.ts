@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
-import { eventInput, payloadOf, storedEventJson, toMs } from "./event-json.ts";
+import { eventInputFromBody, payloadOf, storedEventJson, toUnixMs } from "./event-json.ts";
 
 test("payloadOf() takes text or base64 in either alphabet, padded or not", () => {
   assert.equal(payloadOf({ payload: "text" }, "body"), "text");
@@ -51,15 +51,15 @@ test("storedEventJson() gives text for valid UTF-8 and base64 for the rest", () 
   assert.deepEqual([binary.payload, binary.payloadBase64], [undefined, "4pg="]);
 });
 
-test("toMs() takes Unix ms and RFC 3339 and refuses days that do not exist", () => {
-  assert.equal(toMs(5, "at"), 5);
-  assert.equal(toMs("1970-01-01T00:00:01.5Z", "at"), 1_500);
-  assert.throws(() => toMs("2030-13-01T00:00:00Z", "at"), { code: "INVALID_ARGUMENT" });
+test("toUnixMs() takes Unix ms and RFC 3339 and refuses days that do not exist", () => {
+  assert.equal(toUnixMs(5, "at"), 5);
+  assert.equal(toUnixMs("1970-01-01T00:00:01.5Z", "at"), 1_500);
+  assert.throws(() => toUnixMs("2030-13-01T00:00:00Z", "at"), { code: "INVALID_ARGUMENT" });
 });
 
-test("eventInput() is due at `at`, after delayMs, or now", () => {
+test("eventInputFromBody() is due at `at`, after delayMs, or now", () => {
   const options = { topic: "t", now: 100, field: "body" };
-  assert.equal(eventInput({ id: "a", payload: "x", at: 5 }, options).at, 5);
-  assert.equal(eventInput({ id: "a", payload: "x", delayMs: 5 }, options).at, 105);
-  assert.equal(eventInput({ id: "a", payload: "x" }, options).at, 100);
+  assert.equal(eventInputFromBody({ id: "a", payload: "x", at: 5 }, options).at, 5);
+  assert.equal(eventInputFromBody({ id: "a", payload: "x", delayMs: 5 }, options).at, 105);
+  assert.equal(eventInputFromBody({ id: "a", payload: "x" }, options).at, 100);
 });

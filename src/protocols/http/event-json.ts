@@ -16,9 +16,9 @@ import type {
 } from "../../engine/events/events-api.ts";
 import { CRON_CHARACTERS_MAX } from "../../models/events/schedules/cron.ts";
 import { PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
-import { jsonPayload } from "./json-payload.ts";
+import { stringifyJsonPayload } from "./json-payload.ts";
 import {
-  anything,
+  anyJsonValue,
   array,
   boolean,
   either,
@@ -35,7 +35,7 @@ import { scheduleRunOutcomes } from "../../models/events/schedules/past-runs.ts"
 
 export const eventIdCharsMax = 128;
 export const topicCharsMax = 255;
-export const missedPolicies = ["skip", "fire-once", "fire-all"] as const;
+export const missedRunPolicies = ["skip", "fire-once", "fire-all"] as const;
 const overlapPolicies = ["allow", "skip"] as const;
 
 const rfc3339 = string({ format: "date-time" });
@@ -58,7 +58,7 @@ export function dueTimeFields(description: string) {
 const payloadBase64 = optional(string({ description: "Payload as base64, instead of payload" }));
 const payloadFields = {
   payload: optional(
-    anything({
+    anyJsonValue({
       description:
         "Payload as text. Any other JSON value (object, array, number, boolean, null) is stored " +
         "as its compact JSON text",
@@ -81,12 +81,12 @@ const priorityField = {
 };
 const metaField = { meta: optional(record(string(), { description: "Small string tags" })) };
 
-export const topicName = string({
+export const topicNameSchema = string({
   description: "Name of the topic",
   minLength: 1,
   maxLength: topicCharsMax,
 });
-export const eventId = string({
+export const eventIdSchema = string({
   description: "Identity of the event within its topic",
   minLength: 1,
   maxLength: eventIdCharsMax,
@@ -94,7 +94,7 @@ export const eventId = string({
 
 export const EventBody = object(
   {
-    id: eventId,
+    id: eventIdSchema,
     ...dueTimeFields("when it is due; default now"),
     ...payloadFields,
     ...metaField,
@@ -142,7 +142,7 @@ export const deadLetterFields = {
 
 export const DeadLetterBody = object(deadLetterFields, { title: "DeadLetter" });
 
-export const cronExpression = string({
+export const cronExpressionSchema = string({
   description: "Five fields, or six with seconds first; or an interval such as @every 90m",
   minLength: 1,
   maxLength: CRON_CHARACTERS_MAX,
@@ -150,7 +150,7 @@ export const cronExpression = string({
 
 export const ScheduleBody = object(
   {
-    cron: cronExpression,
+    cron: cronExpressionSchema,
     timeZone: optional(string({ description: "IANA time zone; default UTC", maxLength: 100 })),
     ...payloadFields,
     ...metaField,
@@ -161,7 +161,7 @@ export const ScheduleBody = object(
       integer({ description: "Each run is delayed by a random 0 to jitterMs", minimum: 0 }),
     ),
     missed: optional(
-      oneOf(missedPolicies, { description: "What happens to runs missed during a downtime" }),
+      oneOf(missedRunPolicies, { description: "What happens to runs missed during a downtime" }),
     ),
     overlap: optional(
       oneOf(overlapPolicies, {
@@ -183,7 +183,7 @@ export const StoredScheduleBody = object(
     startAt: optional(integer()),
     endAt: optional(integer()),
     jitterMs: integer(),
-    missed: oneOf(missedPolicies),
+    missed: oneOf(missedRunPolicies),
     overlap: optional(oneOf(overlapPolicies)),
     ...priorityField,
     paused: boolean(),
@@ -194,10 +194,10 @@ export const StoredScheduleBody = object(
   { title: "StoredSchedule" },
 );
 
-export const eventList = array(StoredEventBody);
+export const eventListSchema = array(StoredEventBody);
 
 /** Converts a validated time to Unix ms. Throws INVALID_ARGUMENT for a date that does not exist. */
-export function toMs(value: number | string, field: string): number {
+export function toUnixMs(value: number | string, field: string): number {
   const ms = typeof value === "number" ? value : Date.parse(value);
   if (Number.isSafeInteger(ms)) return ms;
   throw invalidField(field, value, timeExpected);
@@ -210,7 +210,7 @@ export function timesInMs<Name extends string>(
 ): Partial<Record<Name, number>> {
   const converted: Partial<Record<Name, number>> = {};
   for (const name in times) {
-    if (times[name] !== undefined) converted[name] = toMs(times[name], `${place}.${name}`);
+    if (times[name] !== undefined) converted[name] = toUnixMs(times[name], `${place}.${name}`);
   }
   return converted;
 }
@@ -224,21 +224,21 @@ interface DueFields {
  * Returns the due time in Unix ms, or undefined if the body has neither `at` nor `delayMs`. Throws
  * INVALID_ARGUMENT if it has both.
  */
-export function dueTime(
+export function parseDueTime(
   { at, delayMs }: DueFields,
   { now, field }: { readonly now: number; readonly field: string },
 ): number | undefined {
   if (at === undefined) return delayMs === undefined ? undefined : now + delayMs;
-  if (delayMs === undefined) return toMs(at, `${field}.at`);
+  if (delayMs === undefined) return toUnixMs(at, `${field}.at`);
   throw invalidField(`${field}.delayMs`, delayMs, "at or delayMs, not both");
 }
 
 /** Converts a validated body to an event for the engine. `delayMs` counts from `now`. */
-export function eventInput(
+export function eventInputFromBody(
   body: ValueOf<typeof EventBody>,
   { topic, now, field }: { readonly topic: string; readonly now: number; readonly field: string },
 ): EventInput {
-  const at = dueTime(body, { now, field }) ?? now;
+  const at = parseDueTime(body, { now, field }) ?? now;
   const { id, meta, priority } = body;
   return {
     topic,
@@ -263,17 +263,17 @@ export function payloadOf(body: PayloadFields, field: string): Uint8Array | stri
   const { payload: value, payloadBase64: base64 } = body;
   if (base64 === undefined) {
     if (typeof value === "string") return value;
-    if (value !== undefined) return jsonPayload(value, `${field}.payload`);
+    if (value !== undefined) return stringifyJsonPayload(value, `${field}.payload`);
     throw invalidField(`${field}.payload`, undefined, "payload or payloadBase64");
   }
   if (value !== undefined) {
     throw invalidField(`${field}.payloadBase64`, base64, "payload or payloadBase64, not both");
   }
-  return base64Bytes(base64, `${field}.payloadBase64`);
+  return decodeBase64Field(base64, `${field}.payloadBase64`);
 }
 
 /** Decodes base64. Throws INVALID_ARGUMENT if the text is malformed. */
-export function base64Bytes(base64: string, field: string): Buffer {
+export function decodeBase64Field(base64: string, field: string): Buffer {
   const bytes = Buffer.from(base64, "base64");
   // Check the decoded length and the characters, because Buffer.from() silently skips invalid
   // base64.

@@ -8,7 +8,7 @@
 import { Readable } from "node:stream";
 import type { StoredEvent } from "../../engine/events/events-api.ts";
 import { storedEventJson } from "./event-json.ts";
-import { httpError } from "./http-errors.ts";
+import { toHttpError } from "./http-errors.ts";
 
 /** The number of characters to buffer before writing to the socket. */
 const chunkCharsMax = 64 * 1024;
@@ -28,7 +28,7 @@ export const ndjsonFormat = {
   head: "",
   separator: "\n",
   tail: "\n",
-  failure: (thrown: unknown) => `${JSON.stringify(httpError(thrown).body)}\n`,
+  failure: (thrown: unknown) => `${JSON.stringify(toHttpError(thrown).body)}\n`,
 } as const satisfies Omit<ReplayFormat, "isPaced">;
 
 export const jsonFormat = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { jsonPayload } from "./json-payload.ts";
+import { stringifyJsonPayload } from "./json-payload.ts";
 import { stringifyPayloads } from "./heavy-json.ts";
 import { readJson } from "./read-body.ts";
 
@@ -12,7 +12,7 @@ const pause = () => new Promise<void>((resolve) => void setImmediate(resolve));
 const read = (text: string): Promise<unknown> => readJson(Buffer.from(text), pause);
 
 test("a payload with many values is replaced by the JSON text that would be stored", async () => {
-  const text = jsonPayload(JSON.parse(payload), "payload");
+  const text = stringifyJsonPayload(JSON.parse(payload), "payload");
   const expected = { id: "a", payload: text, meta: { a: "b" } };
   assert.deepEqual(await read(event), expected);
   const small = { id: "b", payload: [1] };
@@ -23,7 +23,7 @@ test("a payload with many values is replaced by the JSON text that would be stor
 test("an invalid payload with many values is still rejected", async () => {
   const wrong = await read(`{"payload":[${payload},9007199254740993]}`);
   const given = (wrong as { readonly payload: unknown }).payload;
-  assert.throws(() => jsonPayload(given, "payload"), /Invalid payload 9007199254740992/);
+  assert.throws(() => stringifyJsonPayload(given, "payload"), /Invalid payload 9007199254740992/);
   await assert.rejects(read(`{"payload":[${payload},x]}`), /Body must be JSON: .* unexpected "x"/);
 });
 

@@ -3,8 +3,8 @@
  * thread parses the body and replaces each event's payload with its JSON text, which is how
  * payloads are stored.
  *
- * A payload that jsonPayload() would reject is replaced by the offending number, so that it is
- * still rejected.
+ * A payload that stringifyJsonPayload() would reject is replaced by the offending number, so that
+ * it is still rejected.
  */
 import { Worker } from "node:worker_threads";
 import { systemErrorCode } from "../../base/any-realm.ts";

@@ -14,8 +14,8 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { CronosError, errorCodes, toCronosError } from "../../base/errors.ts";
-import { abbreviate } from "../../base/invalid-argument.ts";
-import { maskedUrl } from "../../base/masked-url.ts";
+import { abbreviateValue } from "../../base/invalid-argument.ts";
+import { redactUrlSecrets } from "../../base/masked-url.ts";
 import { object, oneOf, optional, string } from "./schema.ts";
 
 /**
@@ -84,7 +84,7 @@ export interface AcceptedBody {
 }
 
 /** Converts any thrown value to an error response. */
-export function httpError(thrown: unknown, accepted: AcceptedBody = {}): HttpError {
+export function toHttpError(thrown: unknown, accepted: AcceptedBody = {}): HttpError {
   if (isFastifyError(thrown)) return requestError(thrown, accepted);
   const error = toCronosError(thrown);
   if (error.kind === "internal" || error.kind === "data") {
@@ -116,7 +116,7 @@ function requestError(error: FastifyError, { bytesMax, hasLines }: AcceptedBody)
 }
 
 /** Creates a client error with an HTTP status that no error code maps to. */
-export function statusError(statusCode: number, message: string): Error {
+export function errorWithStatus(statusCode: number, message: string): Error {
   return Object.assign(new Error(message), { statusCode });
 }
 
@@ -138,7 +138,7 @@ function abbreviated(value: unknown): unknown {
   if (isDocument(value as BsonValue)) {
     return JSON.parse(printExtendedValue(value as BsonValue)) as unknown;
   }
-  const text = abbreviate(value);
+  const text = abbreviateValue(value);
   return typeof value === "string" && !text.endsWith("…") ? value : text;
 }
 
@@ -157,5 +157,5 @@ export function requestForLog({ method, url }: { readonly method: string; readon
   readonly method: string;
   readonly url: string;
 } {
-  return { method, url: maskedUrl(url) };
+  return { method, url: redactUrlSecrets(url) };
 }

@@ -10,11 +10,11 @@ import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { authenticateHeader, verifyHeader } from "../../engine/auth/request-auth.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import { Clients } from "../clients.ts";
+import { ClientRegistry } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
-import type { ClientSocket, OpenPort } from "../open-port.ts";
+import type { ClientSocket, PortOpener } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
-import { admitRequest, chargeBytes } from "./admit-request.ts";
+import { admitRequest, chargeBodyBytes } from "./admit-request.ts";
 import { limitTotalBodyBytes } from "./body-budget.ts";
 import { validateRequest } from "./check-request.ts";
 import { compressResponses } from "./compress-responses.ts";
@@ -27,10 +27,10 @@ import { allowOrigins, rejectCrossSite } from "./cross-origin.ts";
 import { forwardRequestsToLeader, withoutStaleParameter } from "./forward-requests.ts";
 import { routeGatewayRequests } from "./gateway-requests.ts";
 import type { GatewayRoute } from "./gateway-requests.ts";
-import { httpError, secondsToRetry, requestForLog } from "./http-errors.ts";
+import { toHttpError, secondsToRetry, requestForLog } from "./http-errors.ts";
 import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
-import { auditedHandler } from "./audit-requests.ts";
+import { withAuditLogging } from "./audit-requests.ts";
 import { OpenConnections } from "./open-connections.ts";
 import { waitIfPaused, registerRequestsAsClients } from "./open-request.ts";
 import { OpenStreams } from "./open-streams.ts";
@@ -103,7 +103,7 @@ export interface HttpOptions {
    * Opens a shared port that hands its connections to this server. By default the server listens by
    * itself.
    */
-  readonly openPort?: OpenPort | undefined;
+  readonly openPort?: PortOpener | undefined;
   /** The route to the leader, set on a follower. Requires `openPort`. */
   readonly leader?: LeaderRoute | undefined;
   /** The route to the meta shard, set in the processes of other shards. Requires `openPort`. */
@@ -112,7 +112,7 @@ export interface HttpOptions {
    * The client registry that all listeners of the server share. If omitted, the listener creates
    * one.
    */
-  readonly clients?: Clients;
+  readonly clients?: ClientRegistry;
   /** Returns the origins that may make cross-site requests; "*" allows all. By default none may. */
   readonly corsOrigins?: () => readonly string[];
   /**
@@ -157,7 +157,7 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
 }
 
 /** Serves connections from a shared port. The HTTP server itself binds no socket. */
-async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpListener> {
+async function listenOn(openPort: PortOpener, options: HttpOptions): Promise<HttpListener> {
   const server = createServer(options);
   const { tls, backend, leader, front } = options;
   if (front !== undefined) routeGatewayRequests(server.server, front, options.web);
@@ -225,7 +225,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   registerRequestsAsClients(server, {
     users,
     clock,
-    clients: options.clients ?? new Clients(clock, users),
+    clients: options.clients ?? new ClientRegistry(clock, users),
   });
   limitTotalBodyBytes(server);
   installBodyParsers(server, clock);
@@ -247,7 +247,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
 function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void>): RouteOptions {
   const { backend, corsOrigins } = options;
   const isReading = isOnlyReading(each);
-  const handle = auditedHandler(each);
+  const handle = withAuditLogging(each);
   // CLIENT PAUSE does not apply to health checks and sessions. The command route handles pauses
   // itself, as RESP does.
   const isPausable = each.path.startsWith("/api/") && each.path !== commandPath;
@@ -287,7 +287,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
           ? { ...backend, browser: browserInfoOf(request, options) }
           : scopedBackend(each, request, backend);
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
-        chargeBytes(scoped, undeclaredBodyBytes(request));
+        chargeBodyBytes(scoped, undeclaredBodyBytes(request));
       }
       const asked = { ...validateRequest(request, each), ...sender };
       const args = each.argumentsOf?.(asked) ?? [];
@@ -323,7 +323,7 @@ function errorResponder({ onFault }: HttpOptions): ErrorResponder {
   return (thrown, request, reply) => {
     const { bodyLimit: bytesMax, config } = request.routeOptions;
     const hasLines = (config as BodyConfig | undefined)?.bodyForm === "text or lines";
-    const { status, body, fault } = httpError(thrown, { bytesMax, hasLines });
+    const { status, body, fault } = toHttpError(thrown, { bytesMax, hasLines });
     if (fault !== undefined) onFault(fault, requestForLog(request));
     if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {
       reply.header("www-authenticate", 'Basic realm="cronosdb", charset="UTF-8"');

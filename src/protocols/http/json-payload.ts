@@ -11,18 +11,18 @@ const levelsMax = 500;
  * Serializes a parsed JSON value. Throws INVALID_ARGUMENT, naming `field`, if the value is inexact
  * or nested too deeply.
  */
-export function jsonPayload(value: unknown, field: string): string {
-  checkExactJson(value, field);
+export function stringifyJsonPayload(value: unknown, field: string): string {
+  checkNoRoundedNumbers(value, field);
   return JSON.stringify(value);
 }
 
 /** Text is stored as it is, any other value as JSON. */
 export function toPayloadText(value: unknown, field: string): string {
-  return typeof value === "string" ? value : jsonPayload(value, field);
+  return typeof value === "string" ? value : stringifyJsonPayload(value, field);
 }
 
 /** Throws INVALID_ARGUMENT if parsing may have rounded a number in the value. */
-export function checkExactJson(value: unknown, field: string): void {
+export function checkNoRoundedNumbers(value: unknown, field: string): void {
   checkExact(value, field, levelsMax);
 }
 

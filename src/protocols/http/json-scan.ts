@@ -24,9 +24,9 @@ export const JSON_DEPTH_MAX = 512;
  * The maximum weight (estimated parsing cost) of text that is parsed on the main thread. It
  * corresponds to 40 to 100 ms.
  */
-export const ITEM_WEIGHT_MAX = 400_000;
+export const MAIN_THREAD_PARSE_WEIGHT_MAX = 400_000;
 /** The maximum weight (estimated parsing cost) of a whole body, which bounds its memory use. */
-export const BODY_WEIGHT_MAX = 8_000_000;
+export const BODY_PARSE_WEIGHT_MAX = 8_000_000;
 /** A piece ends after the item with which it reaches `PIECE_WEIGHT` or `PIECE_BYTES`. */
 const PIECE_WEIGHT = 40_000;
 const PIECE_BYTES = 256 * 1024;
@@ -221,8 +221,8 @@ export class JsonCostScanner {
   #add(weight: number): void {
     this.#weight += weight;
     this.#pieceWeight += weight;
-    if (this.#pieceWeight > ITEM_WEIGHT_MAX) this.isHeavy = true;
-    if (this.#weight > BODY_WEIGHT_MAX) {
+    if (this.#pieceWeight > MAIN_THREAD_PARSE_WEIGHT_MAX) this.isHeavy = true;
+    if (this.#weight > BODY_PARSE_WEIGHT_MAX) {
       throw new CronosError("TOO_LARGE", "Body has too many values: send them in several requests");
     }
   }

@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { FakeEvents } from "../../../test/support/fake-events.ts";
 import { until } from "../../../test/support/until.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { Clients } from "../clients.ts";
+import { ClientRegistry } from "../clients.ts";
 import { listenHttp } from "./http-server.ts";
 import { routes } from "./routes.ts";
 
 test("registerRequestsAsClients() lists a request as a client until it completes or is killed", async (t) => {
   const events = new FakeEvents();
   const clock = new RealClock();
-  const clients = new Clients(clock);
+  const clients = new ClientRegistry(clock);
   const listener = await listenHttp({
     host: "127.0.0.1",
     port: 0,

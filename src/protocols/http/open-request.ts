@@ -12,11 +12,11 @@ import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { UserChange, Users } from "../../engine/auth/users.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import type { Client, Clients, ConsumedTopic } from "../clients.ts";
+import type { Client, ClientRegistry, ConsumedTopic } from "../clients.ts";
 import { namespaceParameter } from "./route.ts";
 
 export interface OpenRequestsOptions {
-  readonly clients: Clients;
+  readonly clients: ClientRegistry;
   readonly clock: Clock;
   /** The user accounts. If omitted, every client has all permissions. */
   readonly users?: Users | undefined;

@@ -1,26 +1,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openApiDocument } from "./openapi.ts";
-import { jsonResponse, ok, route, routeGroup } from "./route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "./route.ts";
 import { array, integer, object, optional, string } from "./schema.ts";
 
 const Pet = object({ name: string(), age: optional(integer({ minimum: 0 })) }, { title: "Pet" });
 
-const putPet = route({
+const putPet = defineRoute({
   method: "PUT",
   path: "/pets/{name}",
   summary: "Store a pet",
   params: object({ name: string({ description: "Its name" }) }),
   query: object({ force: optional(integer()) }),
   body: Pet,
-  responses: { 200: jsonResponse("All of them", object({ pets: array(Pet) })) },
+  responses: { 200: jsonResponseSpec("All of them", object({ pets: array(Pet) })) },
   async handle() {
-    return ok({ pets: [] });
+    return okResponse({ pets: [] });
   },
 });
 
 test("openApiDocument() describes a route, with titled schemas as components", () => {
-  const document = JSON.parse(JSON.stringify(openApiDocument(routeGroup("Pets", { putPet }))));
+  const document = JSON.parse(
+    JSON.stringify(openApiDocument(defineRouteGroup("Pets", { putPet }))),
+  );
   assert.equal(document.openapi, "3.1.0");
   const { put } = document.paths["/pets/{name}"];
   assert.equal(put.operationId, "putPet");
@@ -49,6 +51,6 @@ test("openApiDocument() describes a route, with titled schemas as components", (
 
 test("openApiDocument() refuses two schemas of one title", () => {
   const other = { ...putPet, path: "/other", body: object({}, { title: "Pet" }) };
-  const routes = routeGroup("Pets", { putPet, other });
+  const routes = defineRouteGroup("Pets", { putPet, other });
   assert.throws(() => openApiDocument(routes), /Two schemas are called Pet/);
 });

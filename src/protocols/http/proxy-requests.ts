@@ -14,17 +14,17 @@ import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isWritingQuery } from "../../engine/operations/series-operations.ts";
-import type { MetaRoute } from "../leader-route.ts";
+import type { MetaShardRoute } from "../leader-route.ts";
 import { readOnlyHeader } from "./console/browser-checks.ts";
 import { withoutPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";
-import { httpError, retryAfterSeconds } from "./http-errors.ts";
+import { toHttpError, retryAfterSeconds } from "./http-errors.ts";
 
 /** Hop-by-hop headers, which are not forwarded. */
 const hopByHopHeaders = new Set(["connection", "keep-alive", "proxy-connection", "upgrade"]);
 
 export interface UpstreamServer {
-  readonly route: MetaRoute;
+  readonly route: MetaShardRoute;
   /** The name of the upstream server in error messages. */
   readonly name: string;
   readonly web: WebSettings | undefined;
@@ -71,7 +71,7 @@ function addedHeaders({ socket }: IncomingMessage, web: WebSettings | undefined)
 }
 
 /** Creates an agent that keeps at most one upstream connection for a client. */
-function agentOf(client: IncomingMessage["socket"], route: MetaRoute): Agent {
+function agentOf(client: IncomingMessage["socket"], route: MetaShardRoute): Agent {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   agent.createConnection = (_options, done) => {
     const connecting = route.connect(client);
@@ -161,7 +161,7 @@ function endToEndHeaders(rawHeaders: readonly string[]): string[] {
 function fail({ url, response, name }: Exchange, thrown: Error): void {
   const text = `${name} is unavailable: the request may or may not have been applied`;
   const error = isCronosError(thrown) ? thrown : new CronosError("UNAVAILABLE", text);
-  const { status, body } = httpError(error);
+  const { status, body } = toHttpError(error);
   const isInflux = !url.startsWith("/api/") && !url.startsWith("/session");
   response.writeHead(status, {
     "content-type": "application/json; charset=utf-8",

@@ -10,7 +10,7 @@ import { parseJsonFragment, parseJsonBytes } from "../../base/plain-json.ts";
 import { formatLineAndColumn, normalizeToUtf8 } from "../../base/plain-text.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { stringifyPayloads } from "./heavy-json.ts";
-import { statusError } from "./http-errors.ts";
+import { errorWithStatus } from "./http-errors.ts";
 import { SPLIT_ARRAY_FIELD, JsonCostScanner } from "./json-scan.ts";
 import type { JsonPiece } from "./json-scan.ts";
 import type { BodyFormat } from "./route.ts";
@@ -40,7 +40,7 @@ export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "
       const isText = formOf(request) !== "value";
       return isText ? normalizeToUtf8(body as Buffer) : readJson(body as Buffer, pause);
     }
-    throw statusError(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`);
+    throw errorWithStatus(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`);
   };
   const jsonTypes = ["application/json", "application/merge-patch+json"];
   server.addContentTypeParser(jsonTypes, { parseAs: "buffer" }, read);
@@ -52,7 +52,7 @@ export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "
     else if (encoding === "identity") {
       exemptFromRequestTimeout(request.raw);
       done(null, body);
-    } else done(statusError(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`));
+    } else done(errorWithStatus(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`));
   });
   server.addContentTypeParser("*", (request, _body, done) => {
     const { headers, is404 } = request;
@@ -197,5 +197,5 @@ export function parseJson(body: Buffer): unknown {
 
 function unknownType(type: string | undefined): Error {
   const named = type === undefined ? "none" : type.slice(0, 100);
-  return statusError(415, `Content-Type must be application/json: got ${named}`);
+  return errorWithStatus(415, `Content-Type must be application/json: got ${named}`);
 }

@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import type { FastifyError, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
 import { invalidField } from "../../base/invalid-argument.ts";
-import { httpError, statusError } from "./http-errors.ts";
+import { toHttpError, errorWithStatus } from "./http-errors.ts";
 import type { Route } from "./route.ts";
 import { isStreamingBody } from "./streamed-body.ts";
 
@@ -26,7 +26,7 @@ export type ErrorResponder = (
 ) => FastifyReply;
 
 /** Returns a function that lists the methods of a path. The list is empty for an unknown path. */
-export function methodsByPath(routes: readonly Route[]): (path: string) => readonly string[] {
+export function createMethodLookup(routes: readonly Route[]): (path: string) => readonly string[] {
   const patterns = new Map<string, { readonly pattern: RegExp; readonly methods: string[] }>();
   for (const { path, method } of routes) {
     const source = path.replaceAll(".", "\\.").replaceAll(/\{\w+\}/g, "[^/]+");
@@ -45,7 +45,7 @@ export function notFoundHandler(
   routes: readonly Route[],
   answer: ErrorResponder,
 ): (request: FastifyRequest, reply: FastifyReply) => FastifyReply {
-  const methodsOf = methodsByPath(routes);
+  const methodsOf = createMethodLookup(routes);
   return (request, reply) => {
     const [path = ""] = request.url.split("?", 1);
     const methods = methodsOf(path);
@@ -56,7 +56,7 @@ export function notFoundHandler(
     reply.header("allow", [...methods, "OPTIONS"].join(", "));
     if (request.method === "OPTIONS") return reply.code(204).send();
     const text = `${path} does not support ${request.method}: expected ${methods.join(", ")}`;
-    return answer(statusError(405, text), request, reply);
+    return answer(errorWithStatus(405, text), request, reply);
   };
 }
 
@@ -93,7 +93,7 @@ export function rejectPlainHttp(socket: Socket): void {
 }
 
 function endWith(socket: Socket, status: number, message: string): void {
-  const body = JSON.stringify(httpError(statusError(status, message)).body);
+  const body = JSON.stringify(toHttpError(errorWithStatus(status, message)).body);
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
     "Connection: close",

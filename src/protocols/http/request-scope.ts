@@ -29,7 +29,7 @@ import {
   isSeriesRoute,
   limitsPath,
   namespaceParameter,
-  noBrokers,
+  emptyBrokerReport,
   throwNotClustered,
 } from "./route.ts";
 import type { AnyRequest, HttpBackend, Route } from "./route.ts";
@@ -125,7 +125,7 @@ function withPermissions(
     },
     brokers: async () => {
       mayRead();
-      return backend.brokers?.() ?? noBrokers;
+      return backend.brokers?.() ?? emptyBrokerReport;
     },
     transfer: async (to) => {
       requireAccess(account, adminAccessRequest("failover"));

@@ -145,7 +145,7 @@ export const standaloneClusterView: ClusterView = {
   nodes: [],
 };
 
-export const noBrokers: BrokerReport = { servers: [], streams: [], findings: [] };
+export const emptyBrokerReport: BrokerReport = { servers: [], streams: [], findings: [] };
 
 /** A validated request, as a route's handler receives it. */
 export interface RouteRequest<P, Q, B> {
@@ -260,8 +260,8 @@ export function isNamespacedRoute({ path }: Pick<Route, "path">): boolean {
 }
 
 /**
- * A route definition without its name, which routeGroup() adds. Its OpenAPI tag defaults to the
- * group's.
+ * A route definition without its name, which defineRouteGroup() adds. Its OpenAPI tag defaults to
+ * the group's.
  */
 export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown> extends Omit<
   Route<P, Q, B>,
@@ -275,14 +275,14 @@ export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown> extends Omi
  */
 export type Routes = Readonly<Record<string, UnnamedRoute>>;
 
-export function routeGroup(tag: string, routes: Routes): readonly Route[] {
+export function defineRouteGroup(tag: string, routes: Routes): readonly Route[] {
   return Object.entries(routes).map(([name, each]) => ({ name, tag, ...each }));
 }
 
 const noFields = object({});
 
 /** Defines a route. `params` and `query` default to empty schemas. */
-export function route<P = object, Q = object, B = undefined>(
+export function defineRoute<P = object, Q = object, B = undefined>(
   definition: Omit<UnnamedRoute<P, Q, B>, "params" | "query"> & {
     readonly params?: Schema<P>;
     readonly query?: Schema<Q>;
@@ -295,12 +295,12 @@ export function route<P = object, Q = object, B = undefined>(
 }
 
 /** Describes a JSON response for the OpenAPI document. */
-export function jsonResponse<T>(description: string, schema: Schema<T>): ResponseSpec {
+export function jsonResponseSpec<T>(description: string, schema: Schema<T>): ResponseSpec {
   return { description, content: { "application/json": schema.json } };
 }
 
 /** Returns a 200 response with the object as JSON. */
-export function ok(body: object): RouteResult {
+export function okResponse(body: object): RouteResult {
   return { status: 200, body };
 }
 

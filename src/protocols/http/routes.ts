@@ -3,7 +3,7 @@
  * /query, /ping) are defined separately, in influx/.
  */
 import type { Route, UnnamedRoute } from "./route.ts";
-import { route, routeGroup } from "./route.ts";
+import { defineRoute, defineRouteGroup } from "./route.ts";
 import { openApiDocument } from "./openapi.ts";
 import { activityRoutes } from "./routes/activity-routes.ts";
 import { keyRoutes } from "./routes/key-routes.ts";
@@ -33,7 +33,7 @@ import { shardRoutes } from "./routes/shard-routes.ts";
 import { webhookRoutes } from "./routes/webhook-routes.ts";
 import { workflowRoutes } from "./routes/workflow-routes.ts";
 
-const getOpenApi: UnnamedRoute = route({
+const getOpenApi: UnnamedRoute = defineRoute({
   method: "GET",
   path: "/openapi.json",
   summary: "This document",
@@ -74,5 +74,5 @@ export const routes: readonly Route[] = [
   ...serverRoutes,
   ...shardRoutes,
   ...sessionRoutes,
-  ...routeGroup("Operation", { getOpenApi }),
+  ...defineRouteGroup("Operation", { getOpenApi }),
 ];

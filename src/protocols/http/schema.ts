@@ -107,12 +107,12 @@ export function array<T>(
  * Documents a schema but leaves its validation to the route, so that one invalid item does not fail
  * the whole request.
  */
-export function unchecked(schema: Schema<unknown>): Schema<unknown> {
+export function withoutValidation(schema: Schema<unknown>): Schema<unknown> {
   return { json: schema.json, checked: {} };
 }
 
 /** Returns a schema that accepts any JSON value. */
-export function anything(keywords: Pick<JsonSchema, "description"> = {}): Schema<unknown> {
+export function anyJsonValue(keywords: Pick<JsonSchema, "description"> = {}): Schema<unknown> {
   return { json: { ...keywords } };
 }
 

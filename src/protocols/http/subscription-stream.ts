@@ -30,7 +30,7 @@ import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { storedEventJson } from "./event-json.ts";
 import { startHeartbeat } from "./heartbeat.ts";
-import { httpError } from "./http-errors.ts";
+import { toHttpError } from "./http-errors.ts";
 
 /** The amount of unsent text at which deliveries pause. */
 const waitingBytesMax = 64 * 1024;
@@ -83,7 +83,7 @@ export class SubscriptionStream implements EncodedSubscriber {
   }
 
   ended(reason: string): void {
-    this.#end(httpError(new CronosError("CLOSED", `Subscription ended: ${reason}`)).body);
+    this.#end(toHttpError(new CronosError("CLOSED", `Subscription ended: ${reason}`)).body);
   }
 
   #start(subscription: EncodedSubscription, clock: Clock): void {

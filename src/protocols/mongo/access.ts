@@ -62,7 +62,7 @@ export function operationsOf(
   return typeof operations === "string" ? [] : operations(call);
 }
 
-export function writesAny(calls: readonly OperationCall[]): boolean {
+export function includesWrite(calls: readonly OperationCall[]): boolean {
   return calls.some(({ operation, args = [] }) => operation.writes(args));
 }
 

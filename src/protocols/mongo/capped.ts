@@ -10,7 +10,7 @@ import type { FieldReader } from "./request/fields.ts";
  * Returns the capped-collection options of a create command, or undefined if the collection is not
  * capped.
  */
-export function cappedOptions(args: FieldReader): BsonDocument | undefined {
+export function parseCappedOptions(args: FieldReader): BsonDocument | undefined {
   const size = args.count("size");
   const max = args.count("max");
   if (args.flag("capped") === true) {

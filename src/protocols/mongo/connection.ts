@@ -33,7 +33,7 @@ import type { MongoServer } from "./mongo-server.ts";
 import { encodeReply } from "./request/reply.ts";
 import { errorReply } from "./request/failure.ts";
 import { compress, compressedOpcode, decompress, shouldCompressReply } from "./wire/compression.ts";
-import { LARGE_MESSAGE_BYTES } from "./wire/input-budget.ts";
+import { UNRESERVED_MESSAGE_BYTES_MAX } from "./wire/input-budget.ts";
 import {
   setMoreToCome,
   replyMessage,
@@ -42,7 +42,7 @@ import {
   opcodeOf,
   readMessage,
   requestIdOf,
-  SMALL_MESSAGE_BYTES,
+  SYNC_VALIDATION_BYTES_MAX,
 } from "./wire/message.ts";
 import type { RequestMessage } from "./wire/message.ts";
 import {
@@ -68,7 +68,7 @@ const LINGER_MS = 5_000;
 const REFUSING_MS = 1_000;
 
 /** The dependencies that all connections of a listener share. */
-export interface MongoConnectionParts {
+export interface MongoConnectionDependencies {
   readonly turn: WriteScheduler;
   readonly commands: CommandLookup;
   readonly keeper?: ConnectionHandover | undefined;
@@ -105,7 +105,7 @@ export class MongoConnection implements ClientConnection {
   constructor(
     server: MongoServer,
     socket: ClientSocket,
-    { turn, commands, keeper }: MongoConnectionParts,
+    { turn, commands, keeper }: MongoConnectionDependencies,
   ) {
     this.#server = server;
     this.#commands = commands;
@@ -131,7 +131,7 @@ export class MongoConnection implements ClientConnection {
     this.#reader.push(chunk);
     this.#work();
     const { expectedBytes } = this.#reader;
-    const isLarge = expectedBytes > LARGE_MESSAGE_BYTES;
+    const isLarge = expectedBytes > UNRESERVED_MESSAGE_BYTES_MAX;
     if (isLarge && this.#releaseMemory === undefined) this.#reserveMemory(expectedBytes);
     const isFull = this.#reader.waitingBytes > INPUT_WAITING_BYTES;
     if (isFull && !this.#canProcess) this.#socket.pause();
@@ -258,7 +258,7 @@ export class MongoConnection implements ClientConnection {
       if (this.#isDisconnected) return;
       const read = readMessage(plain);
       const isCompressed = shouldCompressReply(message);
-      if (plain.length > SMALL_MESSAGE_BYTES) await this.#handleLarge(read, isCompressed);
+      if (plain.length > SYNC_VALIDATION_BYTES_MAX) await this.#handleLarge(read, isCompressed);
       else await this.#answer(read, isCompressed);
     } catch (error) {
       this.#closeAfterError(error);
@@ -283,7 +283,7 @@ export class MongoConnection implements ClientConnection {
       this.#wait(this.#proxyToLeader(bytes));
       return;
     }
-    const isLarge = bytes.length > SMALL_MESSAGE_BYTES;
+    const isLarge = bytes.length > SYNC_VALIDATION_BYTES_MAX;
     const answered = isLarge
       ? this.#handleLarge(message, isCompressed)
       : this.#answer(message, isCompressed);

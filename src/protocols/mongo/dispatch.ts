@@ -15,13 +15,13 @@ import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
 import { takeUnseenChangeTime } from "../../engine/documents/unseen-changes.ts";
-import { checkAccess, operationsOf, writesAny } from "./access.ts";
+import { checkAccess, operationsOf, includesWrite } from "./access.ts";
 import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
 import type { CommandCall, CommandLookup, MongoCommand } from "./command.ts";
 import type { InjectedFailure, RetryableWrite } from "./fail-points.ts";
 import type { MongoServer } from "./mongo-server.ts";
-import { Relay, relayOf } from "./relay.ts";
+import { MongoCommandRelay, relayOf } from "./relay.ts";
 import { encodeReply, withField } from "./request/reply.ts";
 import type { CommandReply } from "./request/reply.ts";
 import { collectionOf, CommandArguments } from "./request/arguments.ts";
@@ -94,7 +94,7 @@ export function dispatch(
 /** Exchanges commands with the other processes that serve the same port, if there are any. */
 export function startRelay(server: MongoServer, commands: CommandLookup): void {
   if (server.relayLink === undefined) return;
-  void new Relay(server, server.relayLink, async (client, message) => {
+  void new MongoCommandRelay(server, server.relayLink, async (client, message) => {
     const { document, settled, instead } = await dispatch(client, message, commands);
     const answer = settled?.then(() => document, instead) ?? document;
     return message.wantsAnswer ? answer : document;
@@ -220,7 +220,7 @@ function readSnapshot(call: CommandCall, command: MongoCommand): MaybePromise<Co
   // Change streams and pipelines that write need no shared snapshot, because they start from a
   // consistent state anyway.
   const isStream = changeStreamScope(args.value("pipeline") ?? null) !== undefined;
-  if (isStream || writesAny(operationsOf(call, command))) return perform(call, command);
+  if (isStream || includesWrite(operationsOf(call, command))) return perform(call, command);
   const at = args.document("readConcern")?.get("atClusterTime");
   const { snapshots, documents } = client.server;
   const { time: snapshotTime, transaction, begun } = snapshots.use(at, documents);
@@ -320,7 +320,7 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
   const { client, args, context, transaction } = call;
   const { server } = client;
   const operations = operationsOf(call, command);
-  const writes = writesAny(operations);
+  const writes = includesWrite(operations);
   checkAccess(call, command.name, operations);
   checkConcerns(args);
   const { name } = command;

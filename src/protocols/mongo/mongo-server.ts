@@ -13,15 +13,15 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { Clients } from "../clients.ts";
+import { ClientRegistry } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import { ClusterTime } from "./cluster-time.ts";
-import { Cursors } from "./cursors/cursors.ts";
+import { MongoCursorRegistry } from "./cursors/cursors.ts";
 import { FailPoints } from "./fail-points.ts";
 import type { RelayLink } from "./relay-link.ts";
 import { ClientSessions } from "./sessions/client-sessions.ts";
 import type { MongoIsolation } from "./sessions/isolation.ts";
-import { Snapshots } from "./sessions/snapshots.ts";
+import { SnapshotRegistry } from "./sessions/snapshots.ts";
 import { Topology } from "./topology.ts";
 import { TrafficCounters } from "./traffic.ts";
 import type { ProcessStatus } from "./traffic.ts";
@@ -55,7 +55,7 @@ export interface MongoServerOptions {
    * The client registry that all listeners of the server share. If omitted, the listener creates
    * one.
    */
-  readonly clients?: Clients;
+  readonly clients?: ClientRegistry;
   /**
    * The host:port to advertise to clients. The default is the address that each client connected
    * to.
@@ -83,7 +83,7 @@ export class MongoServer {
   readonly clock: Clock;
   readonly onFault: MongoServerOptions["onFault"];
   readonly onAnswered: MongoServerOptions["onAnswered"];
-  readonly clients: Clients;
+  readonly clients: ClientRegistry;
   readonly publicAddress: string | undefined;
   readonly setName: string;
   readonly isolation: MongoIsolation;
@@ -93,9 +93,9 @@ export class MongoServer {
   readonly memoryBytes: () => number;
   readonly clientsMax: number;
   readonly time: ClusterTime;
-  readonly cursors: Cursors;
+  readonly cursors: MongoCursorRegistry;
   readonly sessions: ClientSessions;
-  readonly snapshots: Snapshots;
+  readonly snapshots: SnapshotRegistry;
   readonly failPoints: FailPoints | undefined;
   /** The node's replica set state, or undefined on a standalone server. */
   readonly topology: Topology | undefined;
@@ -115,7 +115,7 @@ export class MongoServer {
     this.memoryBytes = options.memoryBytes;
     this.onFault = options.onFault;
     this.onAnswered = options.onAnswered;
-    this.clients = options.clients ?? new Clients(clock, engine.users);
+    this.clients = options.clients ?? new ClientRegistry(clock, engine.users);
     this.publicAddress = options.publicAddress;
     this.setName = options.setName ?? "rs0";
     this.isolation = options.isolation ?? "serializable";
@@ -123,9 +123,9 @@ export class MongoServer {
     this.cluster = options.cluster;
     this.clientsMax = options.clientsMax ?? CLIENTS_MAX;
     this.time = new ClusterTime(clock, engine.documents);
-    this.cursors = new Cursors(clock, random, options.relayLink?.links.own);
+    this.cursors = new MongoCursorRegistry(clock, random, options.relayLink?.links.own);
     this.sessions = new ClientSessions(clock, () => engine.openSession());
-    this.snapshots = new Snapshots(this.time, () => engine.openSession());
+    this.snapshots = new SnapshotRegistry(this.time, () => engine.openSession());
     this.failPoints = hasFailPoints ? new FailPoints(clock) : undefined;
     this.startedAt = clock.now();
     const { cluster } = options;

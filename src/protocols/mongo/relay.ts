@@ -40,14 +40,14 @@ const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
 type Dispatch = (client: MongoClient, message: RequestMessage) => Promise<Buffer>;
 type ClientCommand = Pick<CommandCall, "client" | "args">;
 
-const relays = new WeakMap<MongoServer, Relay>();
+const relays = new WeakMap<MongoServer, MongoCommandRelay>();
 
 /** Returns the server's relay, or undefined if no other process serves the port. */
-export function relayOf(server: MongoServer): Relay | undefined {
+export function relayOf(server: MongoServer): MongoCommandRelay | undefined {
   return server.relayLink && relays.get(server);
 }
 
-export class Relay {
+export class MongoCommandRelay {
   readonly #link: RelayLink;
   /** The clients of other processes, by process and id. */
   readonly #proxiedClients = createPerShardArray(() => new Map<number, MongoClient>());

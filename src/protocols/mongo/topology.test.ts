@@ -9,7 +9,7 @@ import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { openPort } from "../open-port.ts";
-import type { OpenPort } from "../open-port.ts";
+import type { PortOpener } from "../open-port.ts";
 import { Topology } from "./topology.ts";
 import { HEADER_BYTES } from "./wire/message-reader.ts";
 
@@ -47,7 +47,7 @@ test("Topology.afterChange() waits for another version, but at most a second", a
  * Like the ports of a cluster node, this port does not wait for its connections when the listener
  * closes.
  */
-const nodePort: OpenPort = async (address, acceptor) => {
+const nodePort: PortOpener = async (address, acceptor) => {
   const opened = await openPort(address, acceptor);
   return { ...opened, close: async () => void opened.close() };
 };

@@ -23,7 +23,7 @@ export interface TopologyVersion {
   readonly counter: bigint;
 }
 
-export interface TopologyParts {
+export interface TopologyDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly cluster: () => ClusterView;
@@ -37,7 +37,7 @@ export interface TopologyParts {
 }
 
 export class Topology {
-  readonly #parts: TopologyParts;
+  readonly #parts: TopologyDependencies;
   /**
    * The id of this listener. A node starts a new listener, with a new counter, whenever its role
    * changes.
@@ -52,7 +52,7 @@ export class Topology {
   readonly #waiting = new Map<() => void, bigint>();
   #isWatching = false;
 
-  constructor(parts: TopologyParts) {
+  constructor(parts: TopologyDependencies) {
     this.#parts = parts;
     const id = Buffer.from(parts.random.bytes(OBJECT_ID_BYTES));
     this.#processId = new ObjectId(id.toString("hex"));

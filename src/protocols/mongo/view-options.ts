@@ -9,7 +9,7 @@ import type { CommandCall, OperationCall } from "./command.ts";
 import type { FieldReader } from "./request/fields.ts";
 
 /** Returns the view's definition, or undefined if the command creates an ordinary collection. */
-export function viewOptions(args: FieldReader): BsonDocument | undefined {
+export function parseViewOptions(args: FieldReader): BsonDocument | undefined {
   const viewOn = args.text("viewOn");
   const pipeline = args.array("pipeline");
   if (viewOn === undefined) {

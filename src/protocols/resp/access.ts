@@ -15,7 +15,7 @@ import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { ruleCategoriesOf } from "./categories.ts";
-import { clientLine } from "./client-line.ts";
+import { formatClientInfo } from "./client-line.ts";
 import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { commandKeys } from "./command-keys.ts";
 import { isKeyword } from "./commands/arguments.ts";
@@ -66,7 +66,7 @@ export function denyAccess(client: RespClient, denial: AccessDenial, context?: "
     object: denial.object,
     context: context ?? (queue === undefined && !session.isAtomic ? "toplevel" : "multi"),
     user: account.name,
-    client: clientLine(client, server.clients.hasExclusiveTransaction),
+    client: formatClientInfo(client, server.clients.hasExclusiveTransaction),
     at: server.clock.now(),
   });
   throw new ReplyError(`NOPERM ${denialMessage(denial)}`);

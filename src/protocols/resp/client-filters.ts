@@ -7,7 +7,7 @@ export type ClientFilter = (client: Client) => boolean;
 const types = ["normal", "master", "replica", "slave", "pubsub"];
 const protocols = ["resp", "grpc", "http", "mongo"];
 
-export function clientFilter(option: string, value: string): ClientFilter {
+export function parseClientFilter(option: string, value: string): ClientFilter {
   switch (option.toLowerCase()) {
     case "id": {
       if (!/^[1-9]\d{0,14}$/.test(value)) {

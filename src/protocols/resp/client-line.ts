@@ -33,7 +33,7 @@ const defaultFields: Readonly<Record<string, string | number>> = {
 };
 
 /** Formats a client's line. `isHeld` is true while an exclusive transaction blocks all writes. */
-export function clientLine(client: Client, isHeld: boolean): string {
+export function formatClientInfo(client: Client, isHeld: boolean): string {
   const { facts, transaction } = client;
   const open = transaction?.endedBy === undefined ? transaction : undefined;
   const consumed = [...client.consumes];
@@ -61,7 +61,7 @@ export function clientLine(client: Client, isHeld: boolean): string {
 }
 
 /** Formats the line of an HTTP or gRPC client, for which ACL LOG has only an address and a user. */
-export function unknownClientLine(from: string, user: string): string {
+export function formatMinimalClientInfo(from: string, user: string): string {
   const addr = /\s/.test(from) ? "" : from;
   const first = { id: 0, addr, laddr: "", fd: 0, name: "", age: 0, idle: 0, flags: "N" };
   return line({ ...first, ...defaultFields, user, protocol: "http/grpc" });

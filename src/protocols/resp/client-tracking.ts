@@ -13,14 +13,20 @@ import type { NotifiedKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { commandKeys } from "./command-keys.ts";
 import { isKeyGroup } from "./key-groups.ts";
-import type { CommandSpec, RespClient, SentCommand, Tracking, TrackingOptions } from "./command.ts";
+import type {
+  CommandSpec,
+  RespClient,
+  SentCommand,
+  ClientTrackingState,
+  TrackingOptions,
+} from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 
 const channel = "__redis__:invalidate";
 
-export class ClientTracking implements CachingClient, Tracking {
+export class ClientTracking implements CachingClient, ClientTrackingState {
   readonly id: number;
   isChosen = false;
   isBroken = false;

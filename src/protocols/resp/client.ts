@@ -25,7 +25,7 @@ import type {
   ReplyMode,
   RespClient,
   RespServer,
-  Tracking,
+  ClientTrackingState,
 } from "./command.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { RespVersion } from "./reply-writer.ts";
@@ -83,7 +83,7 @@ export class ConnectedClient implements RespClient {
   readonly consumes: Set<NamespacedConsumedTopic>;
   router: CommandRouter | undefined;
   readonly protocol = "resp";
-  tracking: Tracking | undefined;
+  tracking: ClientTrackingState | undefined;
   cancelWait: ((why: UnblockReason) => void) | undefined;
   readonly #resetHooks: (() => void)[] = [];
 

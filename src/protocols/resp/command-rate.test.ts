@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CommandRate } from "./command-rate.ts";
+import { RateMeter } from "./command-rate.ts";
 
-test("CommandRate reports the rate of the last interval, and 0 when idle", () => {
-  const rate = new CommandRate();
+test("RateMeter reports the rate of the last interval, and 0 when idle", () => {
+  const rate = new RateMeter();
   rate.update(5000, 0);
   for (let n = 1; n <= 300; n++) rate.update(5000 + n * 10, n);
   assert.equal(rate.perSecond(8100, 300), 100);

@@ -6,7 +6,7 @@
 /** The minimum interval over which a rate is measured. */
 const SPAN_MS = 1000;
 
-export class CommandRate {
+export class RateMeter {
   #since = 0;
   #before = 0;
   #perSecond = 0;

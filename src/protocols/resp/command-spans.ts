@@ -8,7 +8,7 @@
 import type { Span } from "@opentelemetry/api";
 import { startRequestSpan } from "../../ports/trace-context.ts";
 import type { TraceCarrier } from "../../ports/trace-context.ts";
-import { endSpan, errorTypeOf, spanTime } from "../../ports/tracing.ts";
+import { endSpan, errorTypeOf, spanTimestampNow } from "../../ports/tracing.ts";
 import type { RespClient } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
@@ -22,7 +22,7 @@ const META_FROM = 6;
 /** The maximum length of a field name or value in a trace context. */
 const FIELD_BYTES_MAX = 512;
 
-export class CommandSpans {
+export class CommandTracer {
   readonly #reply: ReplyWriter;
   /** The kind of the error that the running command has written, such as WRONGTYPE. */
   #errorType: string | undefined;
@@ -41,7 +41,7 @@ export class CommandSpans {
 
   /** Records that the next command has started to wait, so that its span includes the wait. */
   markWaiting(): void {
-    this.#heldSince = spanTime();
+    this.#heldSince = spanTimestampNow();
   }
 
   /** Dispatches a request inside a new span. */
@@ -49,7 +49,7 @@ export class CommandSpans {
     const { spec, args } = request;
     // The name of an unknown command is not recorded, because it may be a mistyped password.
     const operation = spec && resolveSubcommand(spec, args).name.toUpperCase().replace("|", " ");
-    const options = { startTime: this.#heldSince ?? spanTime() };
+    const options = { startTime: this.#heldSince ?? spanTimestampNow() };
     const sent = operation === "EVENT.PUBLISH" ? metaOf(args) : {};
     const { span, within } = startRequestSpan(operation ?? "cronosdb", options, sent);
     this.#heldSince = this.#errorType = undefined;

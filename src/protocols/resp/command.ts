@@ -25,7 +25,7 @@ import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LeaderRoute } from "../leader-route.ts";
-import type { Client, Clients, ConsumedTopic, UnblockReason } from "../clients.ts";
+import type { Client, ClientRegistry, ConsumedTopic, UnblockReason } from "../clients.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { KeyGroup } from "./key-groups.ts";
 import type { ReplyValue, ReplyWriter, RespVersion } from "./reply-writer.ts";
@@ -149,7 +149,7 @@ export interface SentCommand {
 }
 
 /** A command together with its statistics counters. */
-export interface CountedCommand extends SentCommand {
+export interface CommandWithStats extends SentCommand {
   readonly counts: CommandCounts;
   readonly isOfScript?: boolean;
   /** Replaces the command's handler when the command runs across shards. */
@@ -167,7 +167,7 @@ export interface CommandRouter {
   /**
    * Runs a command like a CommandHandler, but may defer the reply with ClientConnection.expect().
    */
-  run(command: CountedCommand, reply: ReplyWriter): void | Promise<void>;
+  run(command: CommandWithStats, reply: ReplyWriter): void | Promise<void>;
   /** Runs a script that turned out to need other shards. Resolves with its reply. */
   runCrossShardScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer>;
   readonly waits: Shards["waits"];
@@ -268,7 +268,7 @@ export interface RespServer {
   /** All commands that ACL rules can refer to, even if this listener serves only a subset. */
   readonly allCommands: CommandLookup;
   /** The server's clients of all protocols. */
-  readonly clients: Clients;
+  readonly clients: ClientRegistry;
   /** The limits of users and namespaces. If omitted, this listener enforces no limits. */
   readonly limits?: LimitEnforcer | undefined;
   /** Returns the default format of documents in replies. If omitted, the format is BSON. */
@@ -309,7 +309,7 @@ export interface CommandQueue {
   /**
    * Queues or rejects the command and writes the reply. Returns false if it must run now instead.
    */
-  take(request: CountedCommand, reply: ReplyWriter): boolean;
+  take(request: CommandWithStats, reply: ReplyWriter): boolean;
   /** The queued commands. */
   readonly commands: readonly SentCommand[];
   /** Whether any queued command writes or publishes. */
@@ -336,7 +336,7 @@ export interface TrackingOptions {
 }
 
 /** The CLIENT TRACKING state of a client, which is notified of the keys to drop from its cache. */
-export interface Tracking {
+export interface ClientTrackingState {
   options: TrackingOptions;
   /** Whether CLIENT CACHING was called for the next command. */
   isChosen: boolean;
@@ -441,7 +441,7 @@ export interface RespClient extends Client {
   /** The topics that the client is consuming, through EVENT.TAKE or a subscription. */
   readonly consumes: Set<NamespacedConsumedTopic>;
   readonly attributes: SessionAttributes;
-  tracking: Tracking | undefined;
+  tracking: ClientTrackingState | undefined;
   router: CommandRouter | undefined;
   /** The queue of the open MULTI, if any. */
   queue: CommandQueue | undefined;

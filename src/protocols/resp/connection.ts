@@ -22,7 +22,7 @@ import { ServedSocket } from "../served-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
 import { ConnectedClient } from "./client.ts";
-import { CommandSpans } from "./command-spans.ts";
+import { CommandTracer } from "./command-spans.ts";
 import { CommandTimer } from "./command-timer.ts";
 import { waitForAdmission as admissionOf } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec, ReplyPlaceholder } from "./command.ts";
@@ -55,7 +55,7 @@ export interface SharedOutput {
   readonly keeper?: ConnectionHandover | undefined;
 }
 
-export class Connection implements ClientConnection {
+export class RespServerConnection implements ClientConnection {
   readonly client: ConnectedClient;
   /**
    * Resolves when the connection has been closed or handed over, and the client is unregistered.
@@ -75,7 +75,7 @@ export class Connection implements ClientConnection {
   /** Forwards requests to the leader. It is set only on a follower. */
   readonly #forwarder: LeaderForwarder | undefined;
   /** The trace spans of the commands. It is set only if tracing is enabled. */
-  readonly #spans: CommandSpans | undefined;
+  readonly #spans: CommandTracer | undefined;
   /** Whether the connection is waiting for an asynchronous command or for admission. */
   #waiting = false;
   /** Whether the running command is a blocking command, which may wait for another client. */
@@ -111,7 +111,7 @@ export class Connection implements ClientConnection {
     this.#linger = new LingeringClose(socket, server.clock, () => this.destroy());
     this.#reply = new ReplyWriter(slab);
     this.#reply.onError = server.clients.stats.error;
-    this.#spans = isTracing() ? new CommandSpans(this.#reply) : undefined;
+    this.#spans = isTracing() ? new CommandTracer(this.#reply) : undefined;
     this.#output = new OutputQueue(socket, turn, {
       onRoom: () => {
         if (this.#stalled) this.#work();

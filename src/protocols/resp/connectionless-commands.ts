@@ -12,7 +12,7 @@ import { waitForAdmission } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
-import { jsonReply } from "./json-reply.ts";
+import { respReplyToJson } from "./json-reply.ts";
 import type { JsonReply } from "./json-reply.ts";
 import { ReplyError } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
@@ -167,7 +167,7 @@ function answerOf(bytes: Buffer): JsonReply {
     const text = `Reply of ${bytes.length} bytes exceeds ${REPLY_BYTES_MAX}: request less data`;
     throw new CronosError("TOO_LARGE", `${text}, or use the Redis protocol`);
   }
-  if (bytes[0] !== 0x2d) return jsonReply(bytes);
+  if (bytes[0] !== 0x2d) return respReplyToJson(bytes);
   const text = bytes.toString("utf8", 1, bytes.length - 2);
   const [word = ""] = text.split(" ", 1);
   throw new CronosError(

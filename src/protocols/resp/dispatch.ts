@@ -17,7 +17,7 @@ import {
   recordTransactionFailure,
 } from "./in-transaction.ts";
 import type { CommandCounts } from "./command-stats.ts";
-import type { CommandSpec, CountedCommand, RespClient } from "./command.ts";
+import type { CommandSpec, CommandWithStats, RespClient } from "./command.ts";
 import { arityError, errorText, isReplyError, ReplyError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { runCommand } from "./run-command.ts";
@@ -79,7 +79,7 @@ function queueOrRun(
   reply: ReplyWriter,
 ): void | Promise<void> {
   request.counts = client.counts;
-  const command = request as CountedCommand;
+  const command = request as CommandWithStats;
   if (client.queue?.take(command, reply) === true) return undefined;
   const {
     router,

@@ -26,9 +26,9 @@ const WAITING_BYTES_MAX = 1024 * 1024;
 /** The interval at which a slow client's output buffer is polled. */
 const RESUME_MS = 5;
 
-const feeds = new WeakMap<RespClient, EventFeeds>();
+const feeds = new WeakMap<RespClient, EventSubscriptions>();
 
-export class EventFeeds {
+export class EventSubscriptions {
   readonly #client: RespClient;
   readonly #open = new Map<string, EncodedSubscription>();
   /** The topic and group of each subscription, by subscription name. */
@@ -48,8 +48,8 @@ export class EventFeeds {
   }
 
   /** Returns the subscriptions of a client. */
-  static of(client: RespClient): EventFeeds {
-    return getOrCreate(feeds, client, () => new EventFeeds(client));
+  static of(client: RespClient): EventSubscriptions {
+    return getOrCreate(feeds, client, () => new EventSubscriptions(client));
   }
 
   /** Opens a subscription; resolves with its name. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respScenario } from "../../../test/support/resp-fixture.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { HttpWarning, looksLikeHttp } from "./http-request.ts";
+import { HttpRequestWarningLog, looksLikeHttp } from "./http-request.ts";
 
 test("looksLikeHttp() recognizes the start of an HTTP request", () => {
   const names = ["POST", "Host:", "host", "GET", "posts", ""];
@@ -12,10 +12,10 @@ test("looksLikeHttp() recognizes the start of an HTTP request", () => {
   );
 });
 
-test("HttpWarning logs at most once a minute", async () => {
+test("HttpRequestWarningLog logs at most once a minute", async () => {
   const told: string[] = [];
   const clock = new SimulatedClock();
-  const warning = new HttpWarning(clock, ({ message }) => told.push(message));
+  const warning = new HttpRequestWarningLog(clock, ({ message }) => told.push(message));
   for (const address of ["a", "b"]) warning.closed(address);
   await clock.advance(60_000);
   warning.closed("c");

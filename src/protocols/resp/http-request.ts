@@ -14,7 +14,7 @@ export function looksLikeHttp(name: Buffer): boolean {
   return (name.length === 4 || name.length === 5) && /^(?:post|host:)$/i.test(name.toString());
 }
 
-export class HttpWarning {
+export class HttpRequestWarningLog {
   readonly #clock: Clock;
   readonly #warn: (fault: CronosError) => void;
   #warnedAt = Number.NEGATIVE_INFINITY;

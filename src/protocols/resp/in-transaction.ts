@@ -16,7 +16,11 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 import { ReplyError } from "./reply-error.ts";
 import { findSubcommand } from "./subcommands.ts";
-import { abortOnFatalError, failsTransaction, isSizeLimit } from "./transaction-failure.ts";
+import {
+  abortOnFatalError,
+  isFatalToTransaction,
+  isSizeLimitError,
+} from "./transaction-failure.ts";
 
 export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
 
@@ -110,11 +114,11 @@ export function recordTransactionFailure(
   client: RespClient,
   { spec, transaction, error }: Failure,
 ): void {
-  if (!failsTransaction(error)) return;
+  if (!isFatalToTransaction(error)) return;
   // A single command that exceeds a size limit leaves the transaction open, so that a client can
   // write until it reaches the limit and then commit.
   const isSingle = spec.name !== "exec" && spec.group !== "scripting" && !client.isInForwardedExec;
-  if (!isSingle || !isSizeLimit(error)) abortOnFatalError(transaction, error);
+  if (!isSingle || !isSizeLimitError(error)) abortOnFatalError(transaction, error);
   if (spec.name === "BEGIN") client.hasFailedBegin = true;
   else if (spec.name !== "exec") client.queue?.markFailed();
   else if (client.queue !== undefined) discardMultiQueue(client);

@@ -14,7 +14,7 @@ export type JsonReply =
   | { readonly [name: string]: JsonReply };
 
 /** Converts one complete reply, as written by ReplyWriter. */
-export function jsonReply(bytes: Buffer): JsonReply {
+export function respReplyToJson(bytes: Buffer): JsonReply {
   let at = 0;
   const next = (): JsonReply => {
     const type = String.fromCharCode(bytes[at] ?? 0);

@@ -1,5 +1,5 @@
 /** Describes the database's nodes and shards in the form that Redis and Kronotop clients expect. */
-import { SLOT_COUNT } from "../../base/crc16.ts";
+import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { lacksRows } from "../../cluster/cluster-view.ts";
 import type { RespClient, RespServer } from "./command.ts";
@@ -77,7 +77,9 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
   const { routing, nodeName } = client.server;
   if (routing === undefined) {
     const nodes = knownNodes(client);
-    return [{ ranges: [[0, SLOT_COUNT - 1]], nodes, isUp: nodes.some(({ isLeader }) => isLeader) }];
+    return [
+      { ranges: [[0, HASH_SLOT_COUNT - 1]], nodes, isUp: nodes.some(({ isLeader }) => isLeader) },
+    ];
   }
   const {
     links,

@@ -12,7 +12,7 @@ import { LeaderRelay, encodeRequest } from "./relay.ts";
 import { errorText } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
-export interface LeaderForwarderParts {
+export interface LeaderForwarderDependencies {
   readonly client: RespClient;
   readonly socket: ClientSocket;
   readonly served: ServedSocket;
@@ -29,9 +29,9 @@ export class LeaderForwarder {
   /** Whether the whole connection is being forwarded, so that this server must not close it. */
   ownsConnection = false;
   readonly #relay: LeaderRelay;
-  readonly #parts: LeaderForwarderParts;
+  readonly #parts: LeaderForwarderDependencies;
 
-  constructor(leader: LeaderRoute, parts: LeaderForwarderParts) {
+  constructor(leader: LeaderRoute, parts: LeaderForwarderDependencies) {
     this.#relay = new LeaderRelay(leader);
     this.#parts = parts;
   }

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../ports/clock.ts";
 import { acceptConnections } from "../accept-connections.ts";
 import type { AcceptOptions, SocketListener } from "../accept-connections.ts";
-import { Connection } from "./connection.ts";
+import { RespServerConnection } from "./connection.ts";
 import type { RespServer } from "./command.ts";
 import { WriteScheduler } from "./output-queue.ts";
 import { ReplySlab } from "./reply-writer.ts";
@@ -28,7 +28,7 @@ export async function listenResp(options: RespListenOptions): Promise<RespListen
   const output = { slab: new ReplySlab(), turn, keeper: options.openPort?.keeper };
   const listener = await acceptConnections(options, {
     server,
-    connect: (socket) => new Connection(server, socket, output),
+    connect: (socket) => new RespServerConnection(server, socket, output),
     drain: (connection) => connection.drain(),
     refuseOverLimit(socket) {
       server.clients.counts.rejectedConnections++;

@@ -6,7 +6,7 @@
  */
 import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { OutgoingPubSubMessage, RespClient } from "./command.ts";
-import { TransactionError } from "./reply-error.ts";
+import { TransactionAbortError } from "./reply-error.ts";
 
 /** The maximum total size of the messages that one transaction publishes. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
@@ -27,7 +27,9 @@ export function publishMessage(
   const send = (): void => sendMessage(client, message);
   if (session.isAtomic || transaction !== undefined) {
     if (transaction !== undefined && hold(transaction, message) > HELD_BYTES_MAX) {
-      throw new TransactionError(`ERR Transaction must publish at most ${HELD_BYTES_MAX} bytes`);
+      throw new TransactionAbortError(
+        `ERR Transaction must publish at most ${HELD_BYTES_MAX} bytes`,
+      );
     }
     session.writeAtCommit((tx) => tx.onDurable(send));
   } else if (router?.deferMessage?.(sizeOf(message), send) !== true) {

@@ -6,7 +6,7 @@
  */
 import { databaseOfPath } from "../../models/namespaces/databases.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { withoutSecrets } from "../secret-words.ts";
+import { redactSecrets } from "../secret-words.ts";
 
 /** The maximum number of bytes that are shown per argument. */
 const SHOWN_BYTES_MAX = 64 * 1024;
@@ -80,7 +80,7 @@ export class Monitors {
     if (spec.flags.includes("admin") || spec.flags.includes("skip-monitor")) return;
     const ms = this.#clock.now();
     const time = `${Math.floor(ms / 1_000)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}000`;
-    const words = withoutSecrets([name, ...args])
+    const words = redactSecrets([name, ...args])
       .map(quoteArgument)
       .join(" ");
     const database = databaseOfPath(namespace);

@@ -7,19 +7,19 @@
  */
 import { checkAccess } from "./access.ts";
 import { mayWrite } from "./command-writes.ts";
-import type { CommandQueue, CountedCommand, RespClient } from "./command.ts";
+import type { CommandQueue, CommandWithStats, RespClient } from "./command.ts";
 import { transactionRole } from "./in-transaction.ts";
-import { errorText, TransactionError } from "./reply-error.ts";
+import { errorText, TransactionAbortError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { recordCommandDuration, runCommand } from "./run-command.ts";
-import { failsTransaction } from "./transaction-failure.ts";
+import { isFatalToTransaction } from "./transaction-failure.ts";
 
 /** The maximum number of queued commands, and the maximum total size of their arguments. */
 const COMMANDS_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
 export class MultiQueue implements CommandQueue {
-  readonly #commands: CountedCommand[] = [];
+  readonly #commands: CommandWithStats[] = [];
   #bytes = 0;
   #isRefused = false;
   mayWrite = false;
@@ -29,16 +29,16 @@ export class MultiQueue implements CommandQueue {
     return this.#isRefused;
   }
 
-  get commands(): readonly CountedCommand[] {
+  get commands(): readonly CommandWithStats[] {
     return this.#commands;
   }
 
-  take({ name, spec, args, counts }: CountedCommand, reply: ReplyWriter): boolean {
+  take({ name, spec, args, counts }: CommandWithStats, reply: ReplyWriter): boolean {
     if (transactionRole(spec.name) === "own") return false;
     for (const arg of args) this.#bytes += arg.length;
     if (this.#commands.length >= COMMANDS_MAX || this.#bytes > BYTES_MAX) {
       this.#isRefused = true;
-      throw new TransactionError(
+      throw new TransactionAbortError(
         `ERR MULTI must have at most ${COMMANDS_MAX} commands of ${BYTES_MAX} bytes`,
       );
     }
@@ -49,7 +49,7 @@ export class MultiQueue implements CommandQueue {
     return true;
   }
 
-  add(command: CountedCommand): void {
+  add(command: CommandWithStats): void {
     this.#commands.push(command);
     this.mayWrite ||= mayWrite(command);
   }
@@ -75,7 +75,7 @@ export class MultiQueue implements CommandQueue {
 /**
  * Runs a queued command and writes its reply or error. Throws errors that abort the transaction.
  */
-export function runQueued(client: RespClient, request: CountedCommand, reply: ReplyWriter): void {
+export function runQueued(client: RespClient, request: CommandWithStats, reply: ReplyWriter): void {
   const { spec, args } = request;
   const before = reply.length;
   try {
@@ -84,10 +84,10 @@ export function runQueued(client: RespClient, request: CountedCommand, reply: Re
     if (done !== undefined) {
       // Nothing awaits this promise, so prevent an unhandled rejection.
       done.catch(() => undefined);
-      throw new TransactionError(`ERR ${spec.name} must not wait inside MULTI`);
+      throw new TransactionAbortError(`ERR ${spec.name} must not wait inside MULTI`);
     }
   } catch (error) {
-    if (failsTransaction(error)) throw error;
+    if (isFatalToTransaction(error)) throw error;
     reply.rewind(before);
     reply.error(errorText(error));
   }

@@ -6,7 +6,7 @@
  * Two kinds of clients stay on the follower: READONLY clients, which accept stale reads, and Redis
  * Cluster clients, which are redirected with MOVED.
  */
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { serializableEndpoints } from "../../cluster/node-stream.ts";
 import type { ConnectionEnds, LeaderRoute } from "../leader-route.ts";
 import type { RelayedConnection } from "../open-port.ts";
@@ -70,7 +70,7 @@ export class LeaderRelay {
     const { address } = this.#leader;
     if (key === undefined || address === undefined || isPartial) return false;
     if (!client.readsOld && !this.#knowsCluster) return false;
-    throw new ReplyError(`MOVED ${keySlot(key)} ${address}`);
+    throw new ReplyError(`MOVED ${hashSlotOfKey(key)} ${address}`);
   }
 
   /**

@@ -13,7 +13,7 @@ export class ReplyError extends Error {
 }
 
 /** An error that aborts the whole enclosing transaction, rather than only the command. */
-export class TransactionError extends ReplyError {}
+export class TransactionAbortError extends ReplyError {}
 
 /**
  * The reply prefix for each error code, matching Redis or Kronotop where possible. `details.word`

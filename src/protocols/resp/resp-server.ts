@@ -5,10 +5,10 @@ import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { Clients } from "../clients.ts";
+import { ClientRegistry } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { CommandLookup, RespClient, RespEngine, RespServer } from "./command.ts";
-import { HttpWarning } from "./http-request.ts";
+import { HttpRequestWarningLog } from "./http-request.ts";
 import { MessageEncoder } from "./subscriptions.ts";
 
 /** The default limit on concurrent connections. Further connections get an error and are closed. */
@@ -32,9 +32,9 @@ export class ListeningServer implements RespServer {
   readonly memoryBytes: () => number;
   readonly cpuUsage: RespServer["cpuUsage"];
   readonly encoder = new MessageEncoder();
-  readonly httpWarning: HttpWarning;
+  readonly httpWarning: HttpRequestWarningLog;
   readonly accessLog: AccessDenialLog;
-  readonly clients: Clients;
+  readonly clients: ClientRegistry;
   readonly limits: LimitEnforcer | undefined;
   readonly onAnswered: RespServerOptions["onAnswered"];
   readonly leader: LeaderRoute | undefined;
@@ -55,7 +55,7 @@ export class ListeningServer implements RespServer {
     this.accessLog = options.engine.users.denials;
     this.clock = options.clock;
     this.documentForm = options.documentForm;
-    this.clients = options.clients ?? new Clients(options.clock, options.engine.users);
+    this.clients = options.clients ?? new ClientRegistry(options.clock, options.engine.users);
     options.engine.keyspaceEvents.pause = this.clients.pause;
     this.onAnswered = options.onAnswered;
     this.limits = options.limits;
@@ -67,7 +67,9 @@ export class ListeningServer implements RespServer {
     this.table = options.table;
     this.allCommands = options.allCommands ?? options.table;
     this.onFault = options.onFault;
-    this.httpWarning = new HttpWarning(options.clock, (fault) => options.onFault(fault, ""));
+    this.httpWarning = new HttpRequestWarningLog(options.clock, (fault) =>
+      options.onFault(fault, ""),
+    );
     this.clientsMax = options.clientsMax ?? CLIENTS_MAX;
     this.nodeName = options.nodeName;
     this.memoryBytes = options.memoryBytes;

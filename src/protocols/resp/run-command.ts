@@ -3,7 +3,7 @@
  * statistics, MONITOR and client tracking, which cost almost nothing while they are unused.
  */
 import { findMissingKeys, notifyKeyMisses } from "./missed-keys.ts";
-import type { CountedCommand, RespClient, SentCommand } from "./command.ts";
+import type { CommandWithStats, RespClient, SentCommand } from "./command.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
 /** The sampling interval for timing fast commands. The first command of a chunk is always timed. */
@@ -11,7 +11,7 @@ export const TIMING_SAMPLE_INTERVAL = 16;
 
 export function runCommand(
   client: RespClient,
-  command: CountedCommand,
+  command: CommandWithStats,
   reply: ReplyWriter,
 ): void | Promise<void> {
   const { spec, args, run } = command;
@@ -35,7 +35,7 @@ export function runCommand(
   );
 }
 
-function ended(client: RespClient, command: CountedCommand): void {
+function ended(client: RespClient, command: CommandWithStats): void {
   const { counts } = command;
   counts.recordCall();
   client.ran = counts;
@@ -46,7 +46,7 @@ function ended(client: RespClient, command: CountedCommand): void {
   monitors.reportCommand(address, command, client.session.namespaceName);
 }
 
-function failed(client: RespClient, command: CountedCommand): void {
+function failed(client: RespClient, command: CommandWithStats): void {
   command.counts.failed++;
   ended(client, command);
 }

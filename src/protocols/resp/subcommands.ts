@@ -78,7 +78,7 @@ function unknownSubcommand(command: string, name: string): ReplyError {
 /**
  * Returns the error for excess arguments, which the arity check cannot detect if some are optional.
  */
-export function tooManyArguments(command: string, name: string): ReplyError {
+export function tooManyArgumentsError(command: string, name: string): ReplyError {
   const fault = `unknown subcommand or wrong number of arguments for '${name.toUpperCase()}'`;
   return new ReplyError(`ERR ${fault}. Try ${command.toUpperCase()} HELP.`);
 }

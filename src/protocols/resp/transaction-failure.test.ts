@@ -6,30 +6,30 @@ import { CronosError, errorCodes } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { KeyError, KeyLimitError } from "../../models/keys/key-error.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { errorText, ReplyError, TransactionError } from "./reply-error.ts";
-import { failsTransaction, portableError } from "./transaction-failure.ts";
+import { errorText, ReplyError, TransactionAbortError } from "./reply-error.ts";
+import { isFatalToTransaction, toSerializableError } from "./transaction-failure.ts";
 
 type Words = readonly string[];
 
-test("failsTransaction() classifies by type and code, also in another process", () => {
+test("isFatalToTransaction() classifies by type and code, also in another process", () => {
   const codes = Object.keys(errorCodes) as ErrorCode[];
   assert.equal(
-    codes.filter((code) => !failsTransaction(new CronosError(code, "x"))).join(" "),
+    codes.filter((code) => !isFatalToTransaction(new CronosError(code, "x"))).join(" "),
     "INVALID_ARGUMENT NOT_FOUND ALREADY_EXISTS OUT_OF_RANGE UNAUTHENTICATED PERMISSION_DENIED",
   );
   const cases: readonly (readonly [Error, boolean])[] = [
     [new ReplyError("ERR x"), false],
     [new KeyError("ERR x"), false],
     [mqlError("BadValue", "x"), false],
-    [new TransactionError("ERR x"), true],
+    [new TransactionAbortError("ERR x"), true],
     [new KeyLimitError("ERR x"), true],
     [mqlError("BSONObjectTooLarge", "x"), true],
     [new TypeError("x"), true],
   ];
   for (const [error, expected] of cases) {
-    assert.equal(failsTransaction(error), expected);
-    assert.equal(failsTransaction(portableError(error)), expected);
-    assert.equal(errorText(portableError(error)), errorText(error));
+    assert.equal(isFatalToTransaction(error), expected);
+    assert.equal(isFatalToTransaction(toSerializableError(error)), expected);
+    assert.equal(errorText(toSerializableError(error)), errorText(error));
   }
 });
 

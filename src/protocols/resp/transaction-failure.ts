@@ -11,7 +11,7 @@ import { KeyLimitError } from "../../models/keys/key-error.ts";
 import { mongoCodeOf, mongoCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { convertUnknownOutcomeToAbort } from "../../sharding/links/local-shard.ts";
-import { isReplyError, ReplyError, TransactionError } from "./reply-error.ts";
+import { isReplyError, ReplyError, TransactionAbortError } from "./reply-error.ts";
 
 /** MongoDB's code for a result of `distinct` above 16 MB. It has no name. */
 const DISTINCT_TOO_LARGE = 17_217;
@@ -34,9 +34,9 @@ const failureCodes: ReadonlySet<string | undefined> = new Set([
   "OOM",
 ]);
 
-export function failsTransaction(error: unknown): boolean {
+export function isFatalToTransaction(error: unknown): boolean {
   if (isReplyError(error))
-    return error instanceof TransactionError || error instanceof KeyLimitError;
+    return error instanceof TransactionAbortError || error instanceof KeyLimitError;
   if (!isCronosError(error) || error.kind !== "request" || error.code === "TOO_LARGE") return true;
   if (error.details["failsTransaction"] === true) return true;
   return error.details["isLimit"] === true || documentLimits.has(mongoCodeOf(error));
@@ -45,7 +45,7 @@ export function failsTransaction(error: unknown): boolean {
 /**
  * Whether an error that aborts transactions was caused by the request rather than by the server.
  */
-export function isSizeLimit(error: unknown): boolean {
+export function isSizeLimitError(error: unknown): boolean {
   if (isReplyError(error)) return !failureCodes.has(error.message.split(" ", 1)[0]);
   return isCronosError(error) && error.kind === "request";
 }
@@ -55,17 +55,18 @@ export function abortOnFatalError(
   transaction: InteractiveTransaction | undefined,
   error: unknown,
 ): void {
-  if (failsTransaction(error)) transaction?.end(portableError(convertUnknownOutcomeToAbort(error)));
+  if (isFatalToTransaction(error))
+    transaction?.end(toSerializableError(convertUnknownOutcomeToAbort(error)));
 }
 
 /**
  * Converts an error to a CronosError that a transaction can store or another process can receive.
  * It keeps the reply text, and whether the error aborts transactions.
  */
-export function portableError(error: unknown): CronosError {
+export function toSerializableError(error: unknown): CronosError {
   if (!isReplyError(error)) return toCronosError(error);
   const [word, ...rest] = error.message.split(" ");
-  const details = { word, reply: rest.join(" "), failsTransaction: failsTransaction(error) };
+  const details = { word, reply: rest.join(" "), failsTransaction: isFatalToTransaction(error) };
   return new CronosError("INVALID_ARGUMENT", error.message, { details });
 }
 
@@ -76,5 +77,5 @@ export function portableError(error: unknown): CronosError {
 export function errorOfReply(reply: Buffer): ReplyError {
   const text = reply.toString("utf8", 1, reply.length - 2);
   const [code] = text.split(" ", 1);
-  return failureCodes.has(code) ? new TransactionError(text) : new ReplyError(text);
+  return failureCodes.has(code) ? new TransactionAbortError(text) : new ReplyError(text);
 }

@@ -10,12 +10,12 @@ import * as z from "zod";
 import { defaultEngineSettings } from "../../engine/common/settings.ts";
 import { parseHosts } from "./allowed-hosts.ts";
 import {
-  durationCheck,
-  booleanCheck,
-  integerCheck,
-  enumCheck,
-  parserCheck,
-  pathCheck,
+  durationValidator,
+  booleanValidator,
+  integerValidator,
+  enumValidator,
+  validatorFromParser,
+  pathValidator,
 } from "./setting-checks.ts";
 import { shardSettings } from "./shard-settings.ts";
 import { listenerSettings } from "./listener-settings.ts";
@@ -41,7 +41,7 @@ export const settingDeclarations = {
     form: "path",
     default: "./data",
     help: "Directory of the database; created if it is missing",
-    check: pathCheck,
+    check: pathValidator,
   },
   ...listenerSettings,
   ...shardSettings,
@@ -52,14 +52,14 @@ export const settingDeclarations = {
     help:
       "Without a password, allow listening on other addresses than loopback, and opening a " +
       "database that had a password",
-    check: booleanCheck,
+    check: booleanValidator,
   },
   ...databaseSettings,
   "rates-interval": {
     form: "duration",
     default: "10s",
     help: "How often topic and group statistics are written to the database _server; 0: never",
-    check: durationCheck(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
+    check: durationValidator(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
     plausibleMin: 1_000,
     reload: "yes",
   },
@@ -67,7 +67,7 @@ export const settingDeclarations = {
     form: "hosts",
     default: "off",
     help: "Hosts to which groups may post their events: a.example, *.b.example, 10.0.0.7:8080, *",
-    check: parserCheck(
+    check: validatorFromParser(
       parseHosts,
       "hosts such as a.example or *.b.example:443, with commas, * or off",
     ),
@@ -77,34 +77,34 @@ export const settingDeclarations = {
     form: "path",
     default: "off",
     help: "Directory for automatic backups; must not be shared with other servers",
-    check: pathCheck,
+    check: pathValidator,
     reload: "yes",
   },
   "backup-interval": {
     form: "duration",
     default: "24h",
     help: "Time from one backup in backup-dir to the next, at least 1m",
-    check: durationCheck(60_000, year),
+    check: durationValidator(60_000, year),
     reload: "yes",
   },
   "backup-keep": {
     form: "number",
     default: "7",
     help: "Backups that are kept in backup-dir; older ones are removed after a new one is complete",
-    check: integerCheck(1, 100_000),
+    check: integerValidator(1, 100_000),
     reload: "yes",
   },
   "ready-file": {
     form: "file",
     default: "off",
     help: "File that contains the ready line while the server runs; read by cronosdb health",
-    check: pathCheck,
+    check: pathValidator,
   },
   "log-level": {
     form: "level",
     default: "info",
     help: "Minimum severity of messages written to standard error",
-    check: enumCheck(logLevels),
+    check: enumValidator(logLevels),
     reload: "yes",
   },
 } as const satisfies Record<string, Setting>;

@@ -4,15 +4,15 @@ import { nonEmptyText } from "../../engine/common/shape.ts";
 import type { ListenOptions } from "../../engine/open/listen-options.ts";
 import { isLoopback, listenerNames, parseListenAddress } from "./listen-address.ts";
 import { readSettings } from "./read-settings.ts";
-import { serverConfig } from "./server-config.ts";
+import { buildServerConfig } from "./server-config.ts";
 import type { ServerConfig } from "./server-config.ts";
 
-export const libraryListeners = ["http", "grpc", "resp", "mongo"] as const;
+export const embeddedListenerNames = ["http", "grpc", "resp", "mongo"] as const;
 
 /**
  * Builds the configuration from the defaults of `serve`. The application's environment is ignored.
  */
-export function listenConfig(listen: ListenOptions): ServerConfig {
+export function configFromListenOptions(listen: ListenOptions): ServerConfig {
   if (listen.password !== undefined && !nonEmptyText.accepts(listen.password)) {
     throw invalidField("open() options.listen.password", undefined, nonEmptyText.expected);
   }
@@ -21,13 +21,13 @@ export function listenConfig(listen: ListenOptions): ServerConfig {
     insecure: listen.insecure,
   };
   for (const name of listenerNames) flags[`${name}-addr`] = "off";
-  for (const name of libraryListeners) {
+  for (const name of embeddedListenerNames) {
     const address = listen[name];
     if (address === undefined) continue;
     checkAddress(`open() options.listen.${name}`, address, listen);
     flags[`${name}-addr`] = address;
   }
-  return serverConfig(readSettings({ flags, environment: {} }).values);
+  return buildServerConfig(readSettings({ flags, environment: {} }).values);
 }
 
 function checkAddress(field: string, text: string, { password, insecure }: ListenOptions): void {
@@ -41,7 +41,7 @@ function checkAddress(field: string, text: string, { password, insecure }: Liste
 }
 
 /** Replaces the server's setting names in a message with the option names of open(). */
-export function withOptionNames(message: string): string {
+export function translateSettingNames(message: string): string {
   return message
     .replaceAll(/--(\w+)-addr\b/g, "listen.$1")
     .replaceAll("--insecure", "listen.insecure")

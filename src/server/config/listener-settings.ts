@@ -5,11 +5,16 @@ import { parseHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePathPrefix } from "./path-prefix.ts";
-import { booleanCheck, enumCheck, parserCheck, pathCheck } from "./setting-checks.ts";
+import {
+  booleanValidator,
+  enumValidator,
+  validatorFromParser,
+  pathValidator,
+} from "./setting-checks.ts";
 import { mongoIsolationLevels } from "../../protocols/mongo/sessions/isolation.ts";
 import type { Setting } from "./setting.ts";
 
-const address = parserCheck(parseListenAddress, "host:port, :port (loopback) or off");
+const address = validatorFromParser(parseListenAddress, "host:port, :port (loopback) or off");
 /** The default address of MongoDB's clients. */
 const mongoAddress = "127.0.0.1:27017";
 function orMongoAddress(value: unknown): unknown {
@@ -33,7 +38,7 @@ export const listenerSettings = {
     form: "origins",
     default: "off",
     help: "Origins of the web pages that may use the HTTP interface from other sites",
-    check: parserCheck(
+    check: validatorFromParser(
       parseOrigins,
       "origins such as https://a.example, separated by commas, * or off",
     ),
@@ -43,14 +48,14 @@ export const listenerSettings = {
     form: "hosts",
     default: "off",
     help: "Host names besides localhost that HTTP accepts without a password: a.lan, *.b.lan",
-    check: parserCheck(parseHosts, "hosts such as a.lan or *.b.lan, with commas, * or off"),
+    check: validatorFromParser(parseHosts, "hosts such as a.lan or *.b.lan, with commas, * or off"),
     reload: "yes",
   },
   "http-prefix": {
     form: "path",
     default: "off",
     help: "Path prefix used by a reverse proxy, such as /ops/db; paths also work without it",
-    check: parserCheck(
+    check: validatorFromParser(
       parsePathPrefix,
       "off, or a path such as /ops/db, not under a built-in path",
     ),
@@ -59,7 +64,7 @@ export const listenerSettings = {
     form: "mode",
     default: "on",
     help: "The web console at /console/: on, read-only (its pages can change nothing) or off",
-    check: enumCheck(consoleModes),
+    check: enumValidator(consoleModes),
     reload: "yes",
   },
   "resp-addr": {
@@ -72,7 +77,7 @@ export const listenerSettings = {
     form: "form",
     default: "bson",
     help: "Default format of documents in RESP replies: bson, or json with hex ids",
-    check: enumCheck(["bson", "json"]),
+    check: enumValidator(["bson", "json"]),
     reload: "yes",
   },
   "mongo-addr": {
@@ -104,13 +109,13 @@ export const listenerSettings = {
     help:
       "Isolation of transactions on MongoDB's port: serializable, or snapshot, where only writes " +
       "conflict and other writers wait, as in MongoDB",
-    check: enumCheck(mongoIsolationLevels),
+    check: enumValidator(mongoIsolationLevels),
   },
   "mongo-fail-points": {
     form: "",
     default: "false",
     help: "Allow configureFailPoint, for the test suites of MongoDB's drivers",
-    check: booleanCheck,
+    check: booleanValidator,
   },
   requirepass: {
     form: "password",
@@ -124,7 +129,7 @@ export const listenerSettings = {
     form: "",
     default: "false",
     help: "Require a user of CREATE USER or an API key for time series over HTTP, as in InfluxDB",
-    check: booleanCheck,
+    check: booleanValidator,
   },
   "tls-cert": {
     form: "file",
@@ -132,28 +137,28 @@ export const listenerSettings = {
     help:
       "Certificate (PEM); HTTP and gRPC then accept TLS and plain text, all others only TLS; " +
       "needs tls-key",
-    check: pathCheck,
+    check: pathValidator,
     reload: "if on",
   },
   "tls-key": {
     form: "file",
     default: "off",
     help: "Private key (PEM) that belongs to tls-cert",
-    check: pathCheck,
+    check: pathValidator,
     reload: "if on",
   },
   "tls-ca": {
     form: "file",
     default: "off",
     help: "CA certificates (PEM); clients that use TLS then need a certificate signed by one",
-    check: pathCheck,
+    check: pathValidator,
     reload: "if on",
   },
   "tls-only": {
     form: "",
     default: "false",
     help: "HTTP and gRPC also accept only TLS; needs tls-cert",
-    check: booleanCheck,
+    check: booleanValidator,
   },
   "udp-addr": {
     form: "address",
@@ -165,7 +170,7 @@ export const listenerSettings = {
     form: "name",
     default: "udp",
     help: "Database for points over UDP; they are dropped while it does not exist",
-    check: pathCheck,
+    check: pathValidator,
     reload: "yes",
   },
   "udp-precision": {

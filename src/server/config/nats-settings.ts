@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { clusterNamePattern, defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { LOG_RETAINED_BYTES_MAX } from "../../shard/flusher.ts";
-import { booleanCheck, pathCheck, sizeCheck } from "./setting-checks.ts";
+import { booleanValidator, pathValidator, sizeValidator } from "./setting-checks.ts";
 import { formatSize } from "./units.ts";
 
 const expectedName = "lower-case letters, digits, '_' and '-', at most 32, a letter or digit first";
@@ -15,7 +15,7 @@ const url = String.raw`https?://[^\s,@?#]+`;
 export const defaultLogBytesMax = 2 * LOG_RETAINED_BYTES_MAX;
 
 /** Validates a key file's path. Paths appear in messages, so a key given by mistake is rejected. */
-const keyFile = pathCheck.refine((text) => !/SU[A-Z2-7]{56}/.test(text), {
+const keyFile = pathValidator.refine((text) => !/SU[A-Z2-7]{56}/.test(text), {
   error: "the path of a file, not its content",
 });
 
@@ -44,13 +44,13 @@ export const natsSettings = {
     form: "",
     default: "false",
     help: "Begin connections to NATS with the TLS handshake, for servers with handshake_first",
-    check: booleanCheck,
+    check: booleanValidator,
   },
   "cluster-max-bytes": {
     form: "size",
     default: formatSize(defaultLogBytesMax),
     help: "Limit of each shard's new stream, used only if the NATS account has max_bytes_required",
-    check: sizeCheck(2 ** 26, 2 ** 44),
+    check: sizeValidator(2 ** 26, 2 ** 44),
   },
   "cluster-monitor": {
     form: "urls",

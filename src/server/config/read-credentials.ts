@@ -21,7 +21,7 @@ const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
  * is a pipe, the function returns the last valid content. Throws INVALID_ARGUMENT if the first read
  * fails.
  */
-export function credentialsReader(file: CredentialsFile): () => NatsCredentials {
+export function createCredentialsReader(file: CredentialsFile): () => NatsCredentials {
   let last = read(file);
   return () => {
     try {

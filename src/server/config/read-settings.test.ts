@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import { defaultEngineSettings } from "../../engine/common/settings.ts";
 import { settingDeclarations, environmentVariableName, settingNames } from "./declaration.ts";
 import { readSettings } from "./read-settings.ts";
-import { serverConfig } from "./server-config.ts";
+import { buildServerConfig } from "./server-config.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "cronosdb-config-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -20,7 +20,7 @@ function fileWith(text: string): string {
 const nothing = { flags: {}, environment: {} };
 
 test("readSettings() returns the defaults when nothing is set", () => {
-  const config = serverConfig(readSettings(nothing).values);
+  const config = buildServerConfig(readSettings(nothing).values);
   assert.deepEqual(config.engine, defaultEngineSettings);
   assert.equal(config.dataDir, "./data");
   assert.deepEqual(config.grpc, { host: "127.0.0.1", port: 9000 });
@@ -109,25 +109,28 @@ test("every default is valid, and the file accepts the same values as the flags"
   }
 });
 
-test("serverConfig() refuses to listen beyond loopback unless insecure", () => {
+test("buildServerConfig() refuses to listen beyond loopback unless insecure", () => {
   for (const name of ["grpc-addr", "http-addr", "resp-addr", "udp-addr", "admin-addr"]) {
     const flags = { [name]: "0.0.0.0:0" };
     const { values } = readSettings({ ...nothing, flags });
-    assert.throws(() => serverConfig(values), { message: /--insecure/, code: "INVALID_ARGUMENT" });
+    assert.throws(() => buildServerConfig(values), {
+      message: /--insecure/,
+      code: "INVALID_ARGUMENT",
+    });
     const allowed = readSettings({ ...nothing, flags: { ...flags, insecure: true } }).values;
-    assert.doesNotThrow(() => serverConfig(allowed));
+    assert.doesNotThrow(() => buildServerConfig(allowed));
   }
 });
 
-test("serverConfig() takes the servers of a cluster, and a name for the node", () => {
+test("buildServerConfig() takes the servers of a cluster, and a name for the node", () => {
   const flags = { cluster: "nats://a:4222, b:4222,c", "node-id": "n1" };
-  const { cluster } = serverConfig(readSettings({ ...nothing, flags }).values);
+  const { cluster } = buildServerConfig(readSettings({ ...nothing, flags }).values);
   const deadlines = { leaseMs: 2_000, timeoutMs: 1_000 };
   const servers = ["nats://a:4222", "b:4222", "c"];
   assert.deepEqual(cluster, { servers, deadlines, alignMs: 4_000, replaceAfterMs: 600_000 });
 });
 
-test("serverConfig() rejects unsupported settings", () => {
+test("buildServerConfig() rejects unsupported settings", () => {
   const cases = [
     { cluster: "nats://a:4222" },
     { cluster: "nats://a:4222", "node-id": "a.b" },
@@ -137,13 +140,13 @@ test("serverConfig() rejects unsupported settings", () => {
   ];
   for (const flags of cases) {
     const { values } = readSettings({ ...nothing, flags });
-    assert.throws(() => serverConfig(values), /^CronosError: Refused --/);
+    assert.throws(() => buildServerConfig(values), /^CronosError: Refused --/);
   }
 });
 
-test("serverConfig() leaves out listeners that are off", () => {
+test("buildServerConfig() leaves out listeners that are off", () => {
   const flags = { "grpc-addr": "off", "http-addr": ":0", "admin-addr": "[::1]:1" };
-  const config = serverConfig(readSettings({ ...nothing, flags }).values);
+  const config = buildServerConfig(readSettings({ ...nothing, flags }).values);
   assert.equal(config.grpc, undefined);
   assert.deepEqual(config.http, { host: "127.0.0.1", port: 0 });
   assert.deepEqual(config.admin, { host: "::1", port: 1 });

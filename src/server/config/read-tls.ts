@@ -16,7 +16,7 @@ import type { ClientTlsFiles, TlsFiles } from "./server-config.ts";
  * The validated TLS files, and the period (in Unix ms) in which the whole certificate chain is
  * valid.
  */
-export interface CheckedTls {
+export interface ValidatedTlsCredentials {
   readonly content: TlsCredentials;
   readonly validFrom: number;
   readonly validTo: number;
@@ -35,7 +35,7 @@ interface PemFile {
 }
 
 /** Reads and checks the files; a key that does not match the certificate is an error, too. */
-export function readTls({ cert, key, ca }: TlsFiles): CheckedTls {
+export function readTls({ cert, key, ca }: TlsFiles): ValidatedTlsCredentials {
   const own = read("tls-cert", cert);
   const chain = certificatesIn(own);
   const keyFile = read("tls-key", key);

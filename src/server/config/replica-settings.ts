@@ -3,7 +3,7 @@
  */
 import * as z from "zod";
 import { parseReplicaCount, REPLICAS_MAX, REPLICAS_MIN } from "../../cluster/assignment.ts";
-import { durationCheck, parserCheck } from "./setting-checks.ts";
+import { durationValidator, validatorFromParser } from "./setting-checks.ts";
 
 const expectedZone = "off, or 1 to 64 letters, digits, '.', '_' and '-'";
 const YEAR_MS = 365 * 86_400_000;
@@ -13,7 +13,7 @@ export const replicaSettings = {
     form: "count",
     default: "last",
     help: "Nodes that store each shard of a new cluster, or all; last: unchanged, at first all",
-    check: parserCheck(
+    check: validatorFromParser(
       (text) => (text === "last" ? text : parseReplicaCount(text)),
       `a number from ${REPLICAS_MIN} to ${REPLICAS_MAX}, all or last`,
     ),
@@ -28,6 +28,6 @@ export const replicaSettings = {
     form: "duration",
     default: "10m",
     help: "With --replicas: how long a node or NATS server may be down before it is replaced",
-    check: durationCheck(5_000, YEAR_MS),
+    check: durationValidator(5_000, YEAR_MS),
   },
 } as const;

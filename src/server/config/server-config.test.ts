@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { readSettings } from "./read-settings.ts";
-import { serverConfig } from "./server-config.ts";
+import { buildServerConfig } from "./server-config.ts";
 
 function configOf(flags: Readonly<Record<string, string>>) {
-  return serverConfig(readSettings({ flags, environment: {} }).values);
+  return buildServerConfig(readSettings({ flags, environment: {} }).values);
 }
 
-test("serverConfig: with a password, all listeners except UDP may be public", () => {
+test("buildServerConfig: with a password, all listeners except UDP may be public", () => {
   const anywhere = { "resp-addr": "0.0.0.0:5484" };
   assert.throws(() => configOf(anywhere), /Refused --resp-addr 0\.0\.0\.0:5484/);
   assert.equal(configOf({ ...anywhere, requirepass: "secret" }).respPassword, "secret");
@@ -16,7 +16,7 @@ test("serverConfig: with a password, all listeners except UDP may be public", ()
   assert.throws(() => configOf(udp), /Refused --udp-addr/);
 });
 
-test("serverConfig: TLS needs a certificate and its key", () => {
+test("buildServerConfig: TLS needs a certificate and its key", () => {
   const given = { "tls-cert": "c", "tls-key": "k" };
   assert.equal(configOf({}).tls, undefined);
   assert.deepEqual(configOf(given).tls, { cert: "c", key: "k", isOnly: false });
@@ -29,7 +29,7 @@ test("serverConfig: TLS needs a certificate and its key", () => {
   assert.throws(() => configOf({ "tls-ca": "a" }), /together with --tls-cert and --tls-key/);
 });
 
-test("serverConfig: automatic backups also work on a cluster node", () => {
+test("buildServerConfig: automatic backups also work on a cluster node", () => {
   const given = { "backup-dir": "/b", "backup-interval": "1h" };
   assert.equal(configOf({}).backups, undefined);
   assert.deepEqual(configOf(given).backups, { directory: "/b", intervalMs: 3_600_000, keep: 7 });
@@ -37,7 +37,7 @@ test("serverConfig: automatic backups also work on a cluster node", () => {
   assert.deepEqual(configOf(node).backups, configOf(given).backups);
 });
 
-test("serverConfig: the cluster's TLS files require --cluster, and each other", () => {
+test("buildServerConfig: the cluster's TLS files require --cluster, and each other", () => {
   const node = { "node-id": "n1", cluster: "tls://a,b" };
   const { servers, tls } = configOf(node).cluster ?? {};
   assert.deepEqual([servers, tls], [["tls://a", "b"], {}]);
@@ -50,7 +50,7 @@ test("serverConfig: the cluster's TLS files require --cluster, and each other", 
   assert.throws(() => configOf({ "cluster-tls-ca": "a" }), /given together with --cluster$/);
 });
 
-test("serverConfig: a cluster name requires --cluster, and must be valid in a NATS subject", () => {
+test("buildServerConfig: a cluster name requires --cluster, and must be valid in a NATS subject", () => {
   const node = { "node-id": "n1", cluster: "a" };
   assert.equal(configOf({ ...node, "cluster-name": "staging" }).cluster?.name, "staging");
   assert.equal(configOf({ ...node, "cluster-name": "default" }).cluster?.name, undefined);
@@ -60,7 +60,7 @@ test("serverConfig: a cluster name requires --cluster, and must be valid in a NA
   assert.throws(() => configOf({ "cluster-name": "a" }), /given together with --cluster$/);
 });
 
-test("serverConfig: errors in the settings of a cluster show no secret", () => {
+test("buildServerConfig: errors in the settings of a cluster show no secret", () => {
   const seed = `SUSECRET${"A".repeat(50)}`;
   const cases = [
     { cluster: "nats://me:secret/secret@a" },
@@ -84,14 +84,14 @@ test("serverConfig: errors in the settings of a cluster show no secret", () => {
   }
 });
 
-test("serverConfig: limits of queries are settings", () => {
+test("buildServerConfig: limits of queries are settings", () => {
   const { engine } = configOf({ "query-timeout": "5s", "query-max-buckets": "10" });
   assert.equal(engine.queryTimeoutMs, 5_000);
   assert.equal(engine.queryBucketsMax, 10);
   assert.equal(configOf({ "query-timeout": "0s" }).engine.queryTimeoutMs, 0);
 });
 
-test("serverConfig: the deadlines of a cluster are settings", () => {
+test("buildServerConfig: the deadlines of a cluster are settings", () => {
   const node = { "node-id": "n1", cluster: "a" };
   const { cluster } = configOf({ ...node, "cluster-lease": "1m", "cluster-timeout": "5s" });
   assert.deepEqual(cluster?.deadlines, { leaseMs: 60_000, timeoutMs: 5_000 });

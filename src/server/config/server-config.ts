@@ -118,7 +118,7 @@ export interface TlsSettings extends TlsFiles {
 }
 
 /** Groups the settings. Throws INVALID_ARGUMENT for impossible or unsafe combinations. */
-export function serverConfig(values: SettingValues): ServerConfig {
+export function buildServerConfig(values: SettingValues): ServerConfig {
   rejectUnavailable(values);
   rejectPublic(values);
   return Object.freeze({

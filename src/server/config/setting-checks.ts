@@ -2,9 +2,9 @@
 import * as z from "zod";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
 
-export const pathCheck = z.string().min(1, { error: "a path" });
+export const pathValidator = z.string().min(1, { error: "a path" });
 
-export const booleanCheck = z
+export const booleanValidator = z
   .preprocess(
     plainWord,
     z.union([z.boolean(), z.literal(["true", "false", "1", "0"])], { error: "true or false" }),
@@ -12,7 +12,7 @@ export const booleanCheck = z
   .transform((value) => value === true || value === "true" || value === "1");
 
 /** Returns a validator that runs `parse` on a string or a JSON number. */
-export function parserCheck<T>(parse: (text: string) => T | undefined, expected: string) {
+export function validatorFromParser<T>(parse: (text: string) => T | undefined, expected: string) {
   return z.union([z.string(), z.number()], { error: expected }).transform((value, context): T => {
     const result = parse(String(value));
     if (result !== undefined) return result;
@@ -29,26 +29,26 @@ function bounded(
     const value = parse(text);
     return value === undefined || value < min || value > max ? undefined : value;
   };
-  return parserCheck(inBounds, expected);
+  return validatorFromParser(inBounds, expected);
 }
 
-export function integerCheck(min: number, max: number) {
+export function integerValidator(min: number, max: number) {
   const parse = (text: string) => (/^\d+$/.test(text) ? Number(text) : undefined);
   return bounded(parse, { min, max, expected: `a whole number from ${min} to ${max}` });
 }
 
-export function sizeCheck(min: number, max: number) {
+export function sizeValidator(min: number, max: number) {
   const expected = `a size such as 64MB, from ${formatSize(min)} to ${formatSize(max)}`;
   return bounded(parseSize, { min, max, expected });
 }
 
-export function durationCheck(min: number, max: number) {
+export function durationValidator(min: number, max: number) {
   const expected = `a duration such as 30s, from ${formatDuration(min)} to ${formatDuration(max)}`;
   return bounded(parseDuration, { min, max, expected });
 }
 
 /** Returns a validator that accepts one of the given words, ignoring case. */
-export function enumCheck<const T extends readonly string[]>(values: T) {
+export function enumValidator<const T extends readonly string[]>(values: T) {
   return z.preprocess(plainWord, z.enum(values, { error: values.join(", ") }));
 }
 

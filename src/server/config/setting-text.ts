@@ -1,5 +1,5 @@
 /** Formats the values of settings as text, for comparison and for display. */
-import { redacted } from "../../base/masked-url.ts";
+import { REDACTED_TEXT } from "../../base/masked-url.ts";
 import { redactNatsAddresses } from "../../log/jetstream/nats-address.ts";
 import { formatHost } from "./allowed-hosts.ts";
 import { settingDeclarations } from "./declaration.ts";
@@ -26,6 +26,6 @@ export function settingText(name: SettingName, values: SettingValues): string {
 export function redactedSettingText(name: SettingName, values: SettingValues): string {
   const text = settingText(name, values);
   const { isSecret = false }: Setting = settingDeclarations[name];
-  if (isSecret) return text === "" ? text : redacted;
+  if (isSecret) return text === "" ? text : REDACTED_TEXT;
   return name === "cluster" ? redactNatsAddresses(text) : text;
 }

@@ -1,7 +1,7 @@
 /** Declares the sharding settings. declaration.ts includes them. */
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { balancerModes } from "../../sharding/placement/load-balancer.ts";
-import { enumCheck, parserCheck } from "./setting-checks.ts";
+import { enumValidator, validatorFromParser } from "./setting-checks.ts";
 
 export type ProcessCountSetting = number | "auto" | "last";
 export type ShardPortsSetting = number | "auto" | "off";
@@ -13,19 +13,19 @@ export const shardSettings = {
     form: "count",
     default: "last",
     help: "Number of shards, one process each; auto: one per core; last: unchanged, at first 1",
-    check: parserCheck(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
+    check: validatorFromParser(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
   },
   "shard-ports": {
     form: "port",
     default: "auto",
     help: "First of the shards' ports for Redis Cluster clients; auto: the RESP port plus 1",
-    check: parserCheck(parseShardPorts, "a port, auto or off"),
+    check: validatorFromParser(parseShardPorts, "a port, auto or off"),
   },
   balancer: {
     form: "mode",
     default: "on",
     help: "Automatic placement on shards: on, new (places new data, moves nothing later) or off",
-    check: enumCheck(balancerModes),
+    check: enumValidator(balancerModes),
     reload: "yes",
   },
 } as const;

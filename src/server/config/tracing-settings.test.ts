@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { tracingSettings } from "./tracing-settings.ts";
+import { readTracingSettings } from "./tracing-settings.ts";
 
 /** Parses variables written as "A=1 B=2", without their OTEL_ prefix. */
 function settingsOf(text: string) {
   const pairs = text.split(" ").map((pair) => /^(.*?)=(.*)$/.exec(`OTEL_${pair}`)?.slice(1) ?? []);
-  return tracingSettings(Object.fromEntries(pairs));
+  return readTracingSettings(Object.fromEntries(pairs));
 }
 
 const endpoint = "EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1";

@@ -4,7 +4,7 @@
  * an exporter silently replaces an invalid endpoint with its default.
  */
 import { invalidField } from "../../base/invalid-argument.ts";
-import { maskedUrl } from "../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../base/masked-url.ts";
 
 const exporterNames = ["otlp", "console", "none"] as const;
 const protocols = ["http/protobuf", "http/json", "grpc"] as const;
@@ -47,7 +47,7 @@ interface Variable {
 /**
  * Returns the settings, or undefined if tracing is off. Throws INVALID_ARGUMENT for a bad value.
  */
-export function tracingSettings(environment: Environment): TracingSettings | undefined {
+export function readTracingSettings(environment: Environment): TracingSettings | undefined {
   const read = (...names: string[]): Variable | undefined => {
     const all = names.map((name) => ({ name, value: environment[name]?.trim() ?? "" }));
     return all.find(({ value }) => value !== "");
@@ -94,7 +94,7 @@ function checkEndpoint({ name, value }: Variable, protocol: OtlpProtocol): void 
   // The gRPC exporter also accepts host:port without a scheme.
   const url = protocol === "grpc" && !value.includes("://") ? `https://${value}` : value;
   if (/^https?:\/\//.test(url) && URL.canParse(url)) return;
-  throw invalidField(name, maskedUrl(value), "a URL that begins with http:// or https://");
+  throw invalidField(name, redactUrlSecrets(value), "a URL that begins with http:// or https://");
 }
 
 function ratioOf(given: Variable | undefined): number {

@@ -15,7 +15,7 @@ import { webSettings } from "../web-settings.ts";
 import type { ServedShard } from "./serve-shard.ts";
 import type { SharedPorts } from "./shared-ports.ts";
 
-export interface GatewayParts
+export interface GatewayDependencies
   extends
     Pick<ListenContext, "clock" | "log" | "clients" | "config" | "configNow" | "tls" | "cluster">,
     Pick<ServedShard, "shards" | "reports" | "relayLink"> {
@@ -29,7 +29,7 @@ interface GatewayListener {
 }
 
 /** Starts the listeners, and resolves with a function that closes them. */
-export async function startGateway(parts: GatewayParts): Promise<() => Promise<unknown>> {
+export async function startGateway(parts: GatewayDependencies): Promise<() => Promise<unknown>> {
   const { config, reports } = parts;
   const grpc = config.grpc && (await startGrpc(config.grpc, parts));
   const http = config.http && (await startHttp(config.http, parts));
@@ -43,7 +43,10 @@ export async function startGateway(parts: GatewayParts): Promise<() => Promise<u
   return () => Promise.all([grpc?.close(), http?.close(), mongo?.close()]);
 }
 
-async function startGrpc(address: ListenAddress, parts: GatewayParts): Promise<GatewayListener> {
+async function startGrpc(
+  address: ListenAddress,
+  parts: GatewayDependencies,
+): Promise<GatewayListener> {
   const { listenGrpc } = await import("../../protocols/grpc/listen.ts");
   const { engine, clock, clients, tls, ports, reports, log } = parts;
   const listener = await listenGrpc({
@@ -63,7 +66,10 @@ function throwNotForwarded(): never {
   throw new CronosError("INTERNAL", "Request should have been forwarded to shard 0");
 }
 
-async function startHttp(address: ListenAddress, parts: GatewayParts): Promise<GatewayListener> {
+async function startHttp(
+  address: ListenAddress,
+  parts: GatewayDependencies,
+): Promise<GatewayListener> {
   const [
     { listenHttp },
     { publishRoutes },

@@ -5,7 +5,7 @@ import type { ListenAddress } from "../config/listen-address.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine } from "../server.ts";
 import type { SettingValues } from "../config/declaration.ts";
-import type { CheckedTls } from "../config/read-tls.ts";
+import type { ValidatedTlsCredentials } from "../config/read-tls.ts";
 
 /** The environment variable that makes `cronosdb serve` run as a shard process. */
 export const shardEnvironmentVariable = "CRONOSDB_SHARD";
@@ -43,7 +43,7 @@ export interface ShardProcessInfo {
 export interface StartMessage {
   readonly place: ShardProcessInfo;
   readonly values: SettingValues;
-  readonly tls: CheckedTls | undefined;
+  readonly tls: ValidatedTlsCredentials | undefined;
 }
 
 export interface ReadyMessage {

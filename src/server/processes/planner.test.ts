@@ -5,13 +5,13 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { addShards } from "../../sharding/placement/plan.ts";
 import type { PlanMessage } from "./messages.ts";
 import { ProcessPlanner } from "./planner.ts";
-import type { ProcessPlannerParts } from "./planner.ts";
+import type { ProcessPlannerDependencies } from "./planner.ts";
 
 async function planned(t: TestContext) {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1 });
   const told: PlanMessage[] = [];
   const lead = async (
-    given: Pick<ProcessPlannerParts, "processes" | "isNode">,
+    given: Pick<ProcessPlannerDependencies, "processes" | "isNode">,
   ): Promise<ProcessPlanner> => {
     all.shards(0).balancer.onChange = () => {};
     const log = { info: () => {}, warn: assert.fail, error: assert.fail };

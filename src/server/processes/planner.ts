@@ -29,7 +29,7 @@ import type { PlanMessage } from "./messages.ts";
 /** How often a follower polls the sharding plan. */
 const POLL_MS = 250;
 
-export interface ProcessPlannerParts {
+export interface ProcessPlannerDependencies {
   readonly clock: Clock;
   readonly log: ServerLog;
   /**
@@ -45,13 +45,13 @@ export interface ProcessPlannerParts {
 export class ProcessPlanner {
   /** Whether this start brings a restored or standalone database into a cluster. */
   isJoiningCluster = false;
-  readonly #parts: ProcessPlannerParts;
+  readonly #parts: ProcessPlannerDependencies;
   #lastReported = "";
   /** The plan changes that wait until the supervisor has acknowledged all reported plans. */
   readonly #waiting: (() => void)[] = [];
   #unacknowledged = 0;
 
-  constructor(parts: ProcessPlannerParts) {
+  constructor(parts: ProcessPlannerDependencies) {
     this.#parts = parts;
   }
 

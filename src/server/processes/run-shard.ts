@@ -8,7 +8,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { setLockOwnerPid } from "../../ports/lock-holder.ts";
 import { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
-import { settingsAfterDetach, serverConfig } from "../config/server-config.ts";
+import { settingsAfterDetach, buildServerConfig } from "../config/server-config.ts";
 import { exitOnUncaught, createLogger, reloadOnSignal } from "../run-server.ts";
 import type { RunServerOptions } from "../run-server.ts";
 import { RunningSettings } from "../running-settings.ts";
@@ -27,7 +27,7 @@ export async function runShard({ parts, read, onStarted }: ShardOptions): Promis
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
   setLockOwnerPid(process.ppid);
   const [{ place, values, tls: checked }] = (await once(process, "message")) as [StartMessage];
-  const config = serverConfig(withPreviousAddresses(values, place));
+  const config = buildServerConfig(withPreviousAddresses(values, place));
   const log = createLogger(config.logLevel).child({ shard: place.shard });
   exitOnUncaught(log);
   redirectConsoleToLog(log);

@@ -6,7 +6,7 @@ import type { RespStaleReads } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import type { RespListenOptions } from "../../protocols/resp/listen.ts";
-import { Routing } from "../../protocols/resp/routing/routing.ts";
+import { RespShardRouting } from "../../protocols/resp/routing/routing.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenError } from "../listen-error.ts";
 import { GatewayReports } from "./gateway-reports.ts";
@@ -23,7 +23,7 @@ export interface ServeShardOptions {
 
 export interface ServedShard {
   readonly shards: Shards;
-  readonly routing: Routing;
+  readonly routing: RespShardRouting;
   /** The service for stale reads. It is set only on a cluster node. */
   readonly oldReads?: RespStaleReads | undefined;
   readonly reports: GatewayReports;
@@ -42,7 +42,7 @@ export async function serveShard(
   const { address, host } = serving;
   const shards = new Shards(engine, serving.links);
   const resp = { ...serving.resp, table: commandTable };
-  const routing = new Routing(shards, resp);
+  const routing = new RespShardRouting(shards, resp);
   const reports = new GatewayReports(shards.links, resp.clock);
   const relayLink = new RelayLink(shards.links);
   shards.onLeaving = (shard) => relayLink.finish(shard);

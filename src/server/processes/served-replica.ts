@@ -4,13 +4,13 @@
 import { NodeReplicas } from "../../sharding/copies/node-replicas.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
-import { Clients } from "../../protocols/clients.ts";
+import { ClientRegistry } from "../../protocols/clients.ts";
 import type { RespStaleReads } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { RespReplicaReads } from "../../protocols/resp/routing/stale-reads.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import { respServerOptions } from "../listeners.ts";
-import type { ServerParts } from "../server.ts";
+import type { ServerDependencies } from "../server.ts";
 import type { ShardProcessInfo } from "./messages.ts";
 
 export interface ServedReplica {
@@ -21,18 +21,18 @@ export interface ServedReplica {
   close(): void;
 }
 
-export type ServeReplica = (engine: Engine, clients?: Clients) => ServedReplica;
+export type ServeReplica = (engine: Engine, clients?: ClientRegistry) => ServedReplica;
 
-export function replicaServer(
+export function createReplicaServer(
   { shard: own, linksDir }: ShardProcessInfo,
   config: ServerConfig,
-  { clock, log }: ServerParts,
+  { clock, log }: ServerDependencies,
 ): ServeReplica {
   const onFault = (err: unknown): void => log.error({ err }, "A link failed");
   const addressOf = (shard: number): string => `${linksDir}/copy-${shard}`;
   let last: NodeReplicas | undefined;
   let started = Promise.resolve();
-  return (engine, clients = new Clients(clock, engine.users)) => {
+  return (engine, clients = new ClientRegistry(clock, engine.users)) => {
     const copies = new NodeReplicas(engine, {
       own,
       network: new RealNetwork(),

@@ -11,11 +11,14 @@ import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
 import { clusterJoinOptions } from "../cluster-join-options.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
-import type { ServerParts } from "../server.ts";
+import type { ServerDependencies } from "../server.ts";
 import { sendToSupervisor } from "./messages.ts";
 import type { ServeReplica } from "./served-replica.ts";
 
-export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "leaseProgram"> {
+export interface ShardNodeOptions extends Pick<
+  ServerDependencies,
+  "clock" | "log" | "leaseProgram"
+> {
   readonly shard: number;
   readonly config: ServerConfig;
   readonly cluster: ClusterConfig;

@@ -19,7 +19,7 @@ import { ShardControl } from "../../sharding/shard-control.ts";
 import { removeDirectory } from "../../ports/real-directories.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
-import { Clients } from "../../protocols/clients.ts";
+import { ClientRegistry } from "../../protocols/clients.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import type { SettingValues } from "../config/declaration.ts";
@@ -32,7 +32,12 @@ import { createWebhookSender } from "../post-webhooks.ts";
 import { reachableAddress, reachableHost } from "../reachable-address.ts";
 import { sendPoints } from "../send-points.ts";
 import { Server } from "../server.ts";
-import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "../server.ts";
+import type {
+  MultiShardServices,
+  ListenContext,
+  ReadyLine,
+  ServerDependencies,
+} from "../server.ts";
 import { startClusterReconcilers } from "./cluster-reconcilers.ts";
 import { startGateway } from "./gateway.ts";
 import { loadProtocols } from "./load-protocols.ts";
@@ -41,7 +46,7 @@ import type { SupervisorCommand, ShardProcessInfo } from "./messages.ts";
 import { ProcessPlanner } from "./planner.ts";
 import { serveShard } from "./serve-shard.ts";
 import type { ServedShard, ServeShardOptions } from "./serve-shard.ts";
-import { replicaServer } from "./served-replica.ts";
+import { createReplicaServer } from "./served-replica.ts";
 import type { ServeReplica } from "./served-replica.ts";
 import { SharedPorts } from "./shared-ports.ts";
 
@@ -49,7 +54,7 @@ const UPGRADE_POLL_MS = 200;
 
 type Stop = () => Promise<void>;
 
-interface ShardParts extends ServerParts {
+interface ShardProcessDependencies extends ServerDependencies {
   /** Called just before the shard reports that it is ready. */
   readonly onStarted: () => void;
 }
@@ -70,7 +75,7 @@ export function withPreviousAddresses(
 export class ShardProcess {
   readonly #place: ShardProcessInfo;
   readonly #config: ServerConfig;
-  readonly #parts: ShardParts;
+  readonly #parts: ShardProcessDependencies;
   readonly #planner: ProcessPlanner;
   readonly #commands = new Map<SupervisorCommand, Deferred>();
   readonly #ports: SharedPorts;
@@ -82,12 +87,12 @@ export class ShardProcess {
    */
   #retire: (() => Promise<boolean>) | undefined;
 
-  constructor(place: ShardProcessInfo, config: ServerConfig, parts: ShardParts) {
+  constructor(place: ShardProcessInfo, config: ServerConfig, parts: ShardProcessDependencies) {
     this.#place = place;
     this.#config = config;
     this.#parts = parts;
     this.#ports = new SharedPorts(place, parts.clock);
-    this.#serveCopy = replicaServer(place, config, parts);
+    this.#serveCopy = createReplicaServer(place, config, parts);
     this.#shardPort = place.before?.shardPort;
     const isNode = config.cluster !== undefined;
     // A restarted process must not reapply --processes, because the plan may have changed since.
@@ -219,7 +224,7 @@ export class ShardProcess {
     engine: Engine,
     context: ListenContext,
     node?: RunningClusterNode,
-  ): Promise<JoinedShards> {
+  ): Promise<MultiShardServices> {
     const { tls, clients } = context;
     const served = await this.#serve(engine, { ...respServerOptions(context), tls, clients }, node);
     const { shards, reports } = served;
@@ -249,7 +254,7 @@ export class ShardProcess {
     engine.changeSettings(configNow().engine);
     const ignoreReloads = settings?.onChange((now) => engine.changeSettings(now.engine));
     engine.limits.start();
-    const clients = new Clients(clock, engine.users, engine.limits);
+    const clients = new ClientRegistry(clock, engine.users, engine.limits);
     const context = { engine, clock, log, clients, config, configNow, tls };
     const resp = { ...respServerOptions(context), tls };
     const served = await this.#serve(engine, resp, node);

@@ -16,9 +16,9 @@ import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { removeSocket, socketAddress } from "../../ports/local-socket.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
-import type { ConnectionEnds, MetaRoute } from "../../protocols/leader-route.ts";
-import type { Acceptor, ClientSocket, OpenPort } from "../../protocols/open-port.ts";
-import { restoreClient } from "../../protocols/served-socket.ts";
+import type { ConnectionEnds, MetaShardRoute } from "../../protocols/leader-route.ts";
+import type { ConnectionAcceptor, ClientSocket, PortOpener } from "../../protocols/open-port.ts";
+import { restoreSuspendedClient } from "../../protocols/served-socket.ts";
 import { isSharedPort, sendToSupervisor } from "./messages.ts";
 import type { ShardProcessInfo, SharedPortName } from "./messages.ts";
 import { stopReading } from "./stop-reading.ts";
@@ -39,7 +39,7 @@ export class SharedPorts {
   keepsClients = (): boolean => false;
   readonly #place: Pick<ShardProcessInfo, "linksDir" | "ports">;
   readonly #clock: Clock;
-  readonly #acceptors = new Map<SharedPortName, Acceptor>();
+  readonly #acceptors = new Map<SharedPortName, ConnectionAcceptor>();
   readonly #proxied = { grpc: 0, http: 0, resp: 0, mongo: 0 };
 
   constructor(place: Pick<ShardProcessInfo, "linksDir" | "ports">, clock: Clock) {
@@ -51,9 +51,9 @@ export class SharedPorts {
    * Returns the function that opens a shared port, or undefined if the listener must bind its own
    * port.
    */
-  readonly opener = (name: string): OpenPort | undefined => {
+  readonly opener = (name: string): PortOpener | undefined => {
     if (!isSharedPort(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
-    const open: OpenPort = async (address, acceptor) => {
+    const open: PortOpener = async (address, acceptor) => {
       this.#acceptors.set(name, acceptor);
       const close = async (): Promise<void> => {
         if (this.#acceptors.get(name) === acceptor) this.#acceptors.delete(name);
@@ -76,7 +76,7 @@ export class SharedPorts {
     });
     if (socket === undefined || acceptor === undefined) return void socket?.destroy();
     socket.allowHalfOpen = true;
-    if (client !== undefined) restoreClient(socket, client);
+    if (client !== undefined) restoreSuspendedClient(socket, client);
     return acceptor.accept(socket.setNoDelay());
   }
 
@@ -91,7 +91,7 @@ export class SharedPorts {
   }
 
   /** Returns the route over which another shard's process proxies connections to the meta shard. */
-  routeToMeta(port: SharedPortName): MetaRoute {
+  routeToMeta(port: SharedPortName): MetaShardRoute {
     return { connect: (ends) => this.#connect(port, ends) };
   }
 

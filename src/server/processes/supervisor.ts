@@ -25,12 +25,12 @@ import { RealDisk } from "../../ports/real-disk.ts";
 import { createPrivateTempDirectory, removeDirectory } from "../../ports/real-directories.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { ServerConfig } from "../config/server-config.ts";
-import type { ReadyLine, ServerParts } from "../server.ts";
+import type { ReadyLine, ServerDependencies } from "../server.ts";
 import { ShardChildProcess } from "./child.ts";
 import type { PlanMessage, ReadyMessage, ShardMessage, SharedPortName } from "./messages.ts";
 import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
-import { serverConfig } from "../config/server-config.ts";
+import { buildServerConfig } from "../config/server-config.ts";
 import { ClientPorts } from "./client-ports.ts";
 import { sharesMongoPort } from "./messages.ts";
 import { UNRESPONSIVE_AFTER_PINGS, watchChildren } from "./watch-children.ts";
@@ -43,14 +43,17 @@ const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
  */
 const PLAN_DELAY_MS = 2_000;
 
-export interface SupervisorParts extends Pick<ServerParts, "clock" | "log" | "probes"> {
+export interface SupervisorDependencies extends Pick<
+  ServerDependencies,
+  "clock" | "log" | "probes"
+> {
   readonly values: SettingValues;
   readonly certificate: Certificate | undefined;
 }
 
 export class Supervisor {
   readonly #config: ServerConfig;
-  readonly #parts: SupervisorParts;
+  readonly #parts: SupervisorDependencies;
   readonly #linksDir = createPrivateTempDirectory();
   /** The shard processes, keyed by shard number. */
   readonly #children = new Map<number, ShardChildProcess>();
@@ -65,7 +68,7 @@ export class Supervisor {
   #planQueue = Promise.resolve();
   #isStarted: () => void = () => {};
 
-  constructor(config: ServerConfig, parts: SupervisorParts) {
+  constructor(config: ServerConfig, parts: SupervisorDependencies) {
     this.#config = config;
     this.#parts = parts;
     this.#values = parts.values;
@@ -238,7 +241,7 @@ export class Supervisor {
     this.#values = values;
     for (const [shard, child] of this.#children) if (shard !== META_SHARD) child.order(values);
     try {
-      const { tls } = serverConfig(values);
+      const { tls } = buildServerConfig(values);
       if (tls !== undefined) this.#parts.certificate?.reload(tls);
     } catch (err) {
       this.#parts.log.warn({ err }, "Restarted processes will use the old certificate");

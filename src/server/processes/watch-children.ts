@@ -1,5 +1,5 @@
 /** Pings the shard processes, and kills unresponsive processes. */
-import type { ServerParts } from "../server.ts";
+import type { ServerDependencies } from "../server.ts";
 import type { ShardChildProcess } from "./child.ts";
 
 /** The numbers of missed pings after which a process gets no clients, is logged, and is killed. */
@@ -17,7 +17,7 @@ export function watchChildren(
     number,
     Pick<ShardChildProcess, "isReady" | "unanswered" | "ping" | "kill">
   >,
-  parts: Pick<ServerParts, "clock" | "log">,
+  parts: Pick<ServerDependencies, "clock" | "log">,
 ): void {
   const { clock, log } = parts;
   for (const [shard, child] of children) {

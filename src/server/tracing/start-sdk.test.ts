@@ -9,7 +9,7 @@ import { must } from "../../base/assert.ts";
 import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { inSpan } from "../../ports/tracing.ts";
-import { tracingSettings } from "../config/tracing-settings.ts";
+import { readTracingSettings } from "../config/tracing-settings.ts";
 import { startTracingSdk } from "./start-sdk.ts";
 
 test("startTracingSdk() names the node, and warns of a collector that refuses spans", async (t) => {
@@ -32,7 +32,7 @@ test("startTracingSdk() names the node, and warns of a collector that refuses sp
   });
   const warned = new Promise<string>((warn) => {
     const warnings = new ThrottledWarnings({ clock: new SimulatedClock(), warn });
-    startTracingSdk(must(tracingSettings(process.env)), { nodeId: "node-7", warnings });
+    startTracingSdk(must(readTracingSettings(process.env)), { nodeId: "node-7", warnings });
   });
   await inSpan("a", {}, () => {});
   assert.equal(await warned, "Tracing: spans were not sent: Unauthorized");

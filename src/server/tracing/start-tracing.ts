@@ -3,13 +3,13 @@ import { toCronosError } from "../../base/errors.ts";
 import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
-import { tracingSettings } from "../config/tracing-settings.ts";
+import { readTracingSettings } from "../config/tracing-settings.ts";
 import type { ServerLog } from "../server.ts";
 
 /** How long a stopping server waits for the trace collector. */
 const FLUSH_MS_MAX = 5000;
 
-export interface Tracing {
+export interface TracingHandle {
   /** Sends the spans that are left. Does not reject. */
   stop(): Promise<void>;
 }
@@ -21,13 +21,13 @@ export interface Tracing {
 export async function startTracing(
   nodeId: string,
   { clock, log }: { readonly clock: Clock; readonly log: ServerLog },
-): Promise<Tracing | undefined> {
+): Promise<TracingHandle | undefined> {
   // Do not install the SDK if a preloaded OpenTelemetry agent has already installed a provider.
   if (isTracing()) return undefined;
   const warn = (message: string): void => log.warn({}, message);
   const warnings = new ThrottledWarnings({ clock, warn });
   try {
-    const settings = tracingSettings(process.env);
+    const settings = readTracingSettings(process.env);
     if (settings === undefined) return undefined;
     const { startTracingSdk: startSdk } = await import("./start-sdk.ts");
     const sdk = startSdk(settings, { nodeId, warnings });

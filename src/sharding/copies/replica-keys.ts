@@ -1,7 +1,7 @@
 /**
  * Serves stale reads of keys and ordered maps from this node's replica of the shard that owns them.
  */
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -61,7 +61,7 @@ export class ReplicaKeys implements KeyCalls {
   }
 
   ownerOf(key: Key): number {
-    return this.map.ownerOf(keySlot(keyToBytes(key)));
+    return this.map.ownerOf(hashSlotOfKey(keyToBytes(key)));
   }
 
   ownerOfMap(namespace: string): number {

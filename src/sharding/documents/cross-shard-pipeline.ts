@@ -5,7 +5,7 @@
  * definitions.
  */
 import { must } from "../../base/assert.ts";
-import { SLOT_COUNT } from "../../base/crc16.ts";
+import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { readDocument } from "../../bson/read.ts";
 import { documentOf } from "../../bson/types.ts";
@@ -262,7 +262,7 @@ class CrossShardPipeline implements PipelineSources {
     await routes.route(context, callFor(documents), async (target) => {
       const layout = placementOf(target.bucket);
       checkMergeFields(layout, end);
-      const any = shardOfSlot(layout, this.#parts.random.below(SLOT_COUNT));
+      const any = shardOfSlot(layout, this.#parts.random.below(HASH_SLOT_COUNT));
       const shares = new Map<number, Buffer[]>([[any, []]]);
       for (const each of documents)
         pushToMapList(shares, shardOfNewDocument(layout, each) ?? any, each);

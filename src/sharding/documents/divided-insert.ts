@@ -4,7 +4,7 @@
  * a failed document is stored.
  */
 import { assert, must } from "../../base/assert.ts";
-import { crc16, SLOT_COUNT } from "../../base/crc16.ts";
+import { crc16, HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -65,7 +65,7 @@ export function insertDivided(
   // For documents that can go to any shard, derive the shard from the retryable write's session and
   // number, so that a retry chooses the same one.
   const any = once ? crc16(keyToBytes(once.session)) + Number(once.number % 64n) : undefined;
-  const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(SLOT_COUNT));
+  const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(HASH_SLOT_COUNT));
   const owners = documents.map((document) => shardOfNewDocument(layout, document) ?? free);
   const [first = free] = owners;
   if (owners.every((owner) => owner === first)) {

@@ -7,7 +7,7 @@
  * the key to the caller's process, which tries to take the element in a transaction. So watchers
  * can safely be lost, and are registered again when a link or the slot map changes.
  */
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -144,7 +144,7 @@ export class CrossShardWaits {
    */
   #route(wait: Wait): void {
     const { routes, links } = this.#host;
-    const ownerOf = (key: Key): number => routes.map.ownerOf(keySlot(keyToBytes(key)));
+    const ownerOf = (key: Key): number => routes.map.ownerOf(hashSlotOfKey(keyToBytes(key)));
     const {
       request: { keys },
       otherKeys,

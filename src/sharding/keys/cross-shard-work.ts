@@ -7,7 +7,7 @@
  * rows are collected, and flush() sends them to the owning shards.
  */
 import { must } from "../../base/assert.ts";
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { shardTimeMs } from "../../base/ids.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
 import { keyAfterPrefix, keyToBytes, keyU32 } from "../../base/key.ts";
@@ -216,7 +216,7 @@ export class CrossShardKeyRunner {
     const { tail } = parseHeaderRowKey(name);
     const key = isLongName(tail) ? this.#longKeys.get(tail) : tail;
     if (key === undefined) return map.shards;
-    const slot = keySlot(keyToBytes(key));
+    const slot = hashSlotOfKey(keyToBytes(key));
     const owner = map.ownerOf(slot);
     const source = map.sourceOf(slot);
     this.found.keys.set(name, key);

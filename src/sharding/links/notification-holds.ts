@@ -6,7 +6,7 @@
  * it sends the write, and releases the hold when the earlier commands are answered. Meanwhile the
  * keys' notifications and invalidations wait in order, as do the replies of blocking commands.
  */
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
@@ -106,7 +106,7 @@ export class KeyNotificationDelays {
     for (const key of keys) {
       pushToMapList(
         byShard,
-        routes.map.ownerOf(keySlot(keyToBytes(key))),
+        routes.map.ownerOf(hashSlotOfKey(keyToBytes(key))),
         nameOf(namespaceId, key),
       );
     }

@@ -4,7 +4,7 @@
  * they are deleted if the header never arrives. Its value is the prefix of the element rows;
  * earlier releases, which had only hashes, left it empty.
  */
-import { keyAfterPrefix, keyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ElementRow } from "../../models/keys/key-copies.ts";
 import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
@@ -98,5 +98,7 @@ export function incomingElementPrefixes(view: ReadView): Key[] {
 
 function fieldsOf(name: Key): Key {
   const keyAt = headerRowPrefix.length + 4;
-  return fieldRowPrefix + name.slice(headerRowPrefix.length, keyAt) + keyBytes(name.slice(keyAt));
+  return (
+    fieldRowPrefix + name.slice(headerRowPrefix.length, keyAt) + encodeKeyBytes(name.slice(keyAt))
+  );
 }

@@ -8,7 +8,7 @@
  * them.
  */
 import { assert } from "../../base/assert.ts";
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
@@ -89,7 +89,7 @@ export class KeyMover {
     if (!map.isMoving) return undefined;
     const bySource = new Map<number, NamespacedKey[]>();
     for (const key of keys) {
-      const source = map.sourceOf(keySlot(keyToBytes(key)));
+      const source = map.sourceOf(hashSlotOfKey(keyToBytes(key)));
       if (source === undefined || shard.tip.get(nameOf([namespaceId, key])) !== undefined) continue;
       bySource.set(source, bySource.get(source) ?? []);
       bySource.get(source)?.push([namespaceId, key]);
@@ -127,7 +127,7 @@ export class KeyMover {
       let bytes = 0;
       for (const [row, header] of shard.tip.range(start, fieldRowPrefix, { limit: SCAN_ROWS })) {
         const key = keyNameFromHeader(row.slice(headerRowPrefix.length + 4), header);
-        const owner = map.ownerOf(keySlot(keyToBytes(key)));
+        const owner = map.ownerOf(hashSlotOfKey(keyToBytes(key)));
         byOwner.set(owner, byOwner.get(owner) ?? []);
         byOwner.get(owner)?.push([readKeyU32(row, headerRowPrefix.length), key]);
         from = `${row}\0`;

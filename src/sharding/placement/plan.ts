@@ -3,7 +3,7 @@
  * works towards it.
  */
 import { CronosError } from "../../base/errors.ts";
-import { SLOT_COUNT } from "../../base/crc16.ts";
+import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { shardNumbers, META_SHARD, SHARDS_MAX, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
@@ -100,8 +100,10 @@ export function moveSlots(
   shard: number,
 ): ShardPlan {
   const [first, last] = slots;
-  if (first > last || last >= SLOT_COUNT) {
-    throw refused(`Slots must be first-last, from 0 to ${SLOT_COUNT - 1}: got ${first}-${last}`);
+  if (first > last || last >= HASH_SLOT_COUNT) {
+    throw refused(
+      `Slots must be first-last, from 0 to ${HASH_SLOT_COUNT - 1}: got ${first}-${last}`,
+    );
   }
   const highest = Math.min(Math.max(plan.map.shards.length, plan.kept), SHARDS_MAX - 1);
   if (shard > highest)

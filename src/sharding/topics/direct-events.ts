@@ -6,7 +6,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { unknownDeliveryError } from "../../models/events/deliveries/delivery-errors.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
-import { activeTrace } from "../../ports/trace-context.ts";
+import { activeTraceFields } from "../../ports/trace-context.ts";
 import type {
   DeliveryTopic,
   EncodedSubscribeOptions,
@@ -47,24 +47,24 @@ export class DirectEvents {
   }
 
   async publish(...[event, options]: TopicCallArguments<"publish">) {
-    const traced = { ...options, trace: activeTrace() };
+    const traced = { ...options, trace: activeTraceFields() };
     return this.#publish<PublishReceipt>({ call: "publish", args: [event, traced] });
   }
 
   async publishEncoded(...[event, options]: TopicCallArguments<"publishEncoded">) {
-    const traced = { ...options, trace: activeTrace() };
+    const traced = { ...options, trace: activeTraceFields() };
     return this.#publish<PublishReceipt>({ call: "publishEncoded", args: [event, traced] });
   }
 
   async publishBatch(...[events, options]: TopicCallArguments<"publishBatch">) {
-    const traced = { ...options, trace: activeTrace() };
+    const traced = { ...options, trace: activeTraceFields() };
     return this.#publish<BatchReceipt>({ call: "publishBatch", args: [events, traced] });
   }
 
   async publishBatchEncoded(...[batch, options]: TopicCallArguments<"publishBatchEncoded">) {
     return this.#publish<BatchReceipt>({
       call: "publishBatchEncoded",
-      args: [batch, { ...options, trace: activeTrace() }],
+      args: [batch, { ...options, trace: activeTraceFields() }],
     });
   }
 

@@ -4,7 +4,7 @@
  * transaction that is prepared on their topic, because their clients may already have seen its
  * effects on another shard.
  */
-import { keyText, keyU32 } from "../../base/key.ts";
+import { encodeKeyText, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
 import type { RowLocks } from "../transactions/held-rows.ts";
@@ -15,7 +15,7 @@ export function topicLockRange(topicId: number): readonly [start: Key, end: Key]
 }
 
 export function eventLockName(topicId: number, id: string): Key {
-  return eventsPrefix + keyU32(topicId) + keyText(id.toWellFormed());
+  return eventsPrefix + keyU32(topicId) + encodeKeyText(id.toWellFormed());
 }
 
 /**

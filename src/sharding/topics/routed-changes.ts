@@ -23,7 +23,7 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { batchKeys } from "../../models/events/results/batch-rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { activeTrace } from "../../ports/trace-context.ts";
+import { activeTraceFields } from "../../ports/trace-context.ts";
 import { invalidWriteError } from "../../shard/operation.ts";
 import type { DiscoveredLocks } from "../keys/discovered-locks.ts";
 import type { TopicLockRequest } from "../keys/several-keys.ts";
@@ -95,7 +95,7 @@ export class RoutedChanges implements DeferredChanges {
 
   add(given: TopicChange, bytes = 0): PendingTopicChange {
     if ((this.#bytes += bytes) > BYTES_MAX) this.#fail(invalidWriteError(this.#bytes, BYTES_MAX));
-    const trace = given.kind === "publish" && activeTrace();
+    const trace = given.kind === "publish" && activeTraceFields();
     const change = trace ? { ...given, options: { ...given.options, trace } } : given;
     const added = { change, results: new Map() };
     this.#added.push(added);

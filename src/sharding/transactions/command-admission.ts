@@ -3,7 +3,7 @@
  * current slot map, and its keys must have arrived from their former shards and must not be locked
  * by another transaction. Each branch (branch.ts) has one instance.
  */
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -144,7 +144,7 @@ export class CommandAdmission {
     const { map } = this.routing;
     const { space } = this.#session.keys();
     const mayBeRemote = (key: Key): boolean => {
-      if (map.sourceOf(keySlot(keyToBytes(key))) === undefined) return false;
+      if (map.sourceOf(hashSlotOfKey(keyToBytes(key))) === undefined) return false;
       const unfetched = admitted.includes(key) ? spaces.slice(1) : spaces;
       return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
     };

@@ -3,7 +3,7 @@
  * branch on each shard (branch.ts), and begins and ends its transactions, one at a time.
  * cross-shard-transaction.ts has the commit protocol.
  */
-import { keySlot } from "../../base/crc16.ts";
+import { hashSlotOfKey } from "../../base/crc16.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -151,7 +151,7 @@ export class Coordinator implements TransactionControl {
   }
 
   ownerOf(key: Key): number {
-    return this.map.ownerOf(keySlot(keyToBytes(key)));
+    return this.map.ownerOf(hashSlotOfKey(keyToBytes(key)));
   }
 
   /**

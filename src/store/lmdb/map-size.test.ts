@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
-import { addressSpace } from "../../ports/address-space.ts";
+import { readAddressSpace } from "../../ports/address-space.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
 import { checkMapCanGrow, initialMemoryMapBytes } from "./map-size.ts";
 
@@ -56,9 +56,9 @@ test("a tree outgrows its map several times while snapshots are read", async (t)
 test("200 trees are open at once", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-map-"));
   t.after(() => rm(directory, { recursive: true }));
-  const before = addressSpace().used;
+  const before = readAddressSpace().used;
   const trees = Array.from({ length: 200 }, () => openLmdbTree(mkdtempSync(`${directory}/t`)));
-  assert.ok(addressSpace().used - before < 256 * GIB);
+  assert.ok(readAddressSpace().used - before < 256 * GIB);
   for (const tree of trees) assert.equal(tree.get("k"), undefined);
   await Promise.all(trees.map((tree) => tree.close()));
 });

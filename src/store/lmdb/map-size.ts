@@ -8,7 +8,7 @@
  */
 import { existsSync, statSync } from "node:fs";
 import { CronosError } from "../../base/errors.ts";
-import { addressSpace } from "../../ports/address-space.ts";
+import { readAddressSpace } from "../../ports/address-space.ts";
 import type { AddressSpace } from "../../ports/address-space.ts";
 
 /**
@@ -29,7 +29,7 @@ export interface MemoryMapUsage {
 }
 
 /** Returns the initial map size for `file`. Throws OVERLOADED if the address space is too small. */
-export function initialMemoryMapBytes(file: string, space = addressSpace()): number {
+export function initialMemoryMapBytes(file: string, space = readAddressSpace()): number {
   const size = existsSync(file) ? statSync(file).size : 0;
   const bytes = Math.min(Math.max(mapBytesMin, headroomFactor * size), largestMap(space));
   const needed = size + growthBytesMin;
@@ -41,7 +41,11 @@ export function initialMemoryMapBytes(file: string, space = addressSpace()): num
  * Throws OVERLOADED if the next commit to `file` may need a map that does not fit into the address
  * space.
  */
-export function checkMapCanGrow(file: string, use: MemoryMapUsage, readSpace = addressSpace): void {
+export function checkMapCanGrow(
+  file: string,
+  use: MemoryMapUsage,
+  readSpace = readAddressSpace,
+): void {
   const next = use.usedBytes + growthBytesMin;
   if (next <= use.mapBytes) return;
   const space = readSpace();

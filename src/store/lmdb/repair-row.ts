@@ -3,7 +3,7 @@
  * layout.
  */
 import type { Key } from "../../base/key.ts";
-import { findWrongByte } from "../../base/wrong-byte.ts";
+import { findCorruptByte } from "../../base/wrong-byte.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
 export interface DamagedRow {
@@ -20,7 +20,7 @@ export function repairRow({ key, stored }: DamagedRow): { key: Key; value: Buffe
   const length = stored.length - rowChecksumBytes;
   if (length < 0) return undefined;
   const bytes = Buffer.concat([stored.subarray(0, length), Buffer.from(key, "latin1")]);
-  const wrong = findWrongByte(bytes, stored.readUInt32LE(length));
+  const wrong = findCorruptByte(bytes, stored.readUInt32LE(length));
   if (wrong === undefined) return undefined;
   if (wrong !== "checksum") bytes[wrong.at] = wrong.right;
   return { key: bytes.toString("latin1", length), value: bytes.subarray(0, length) };

@@ -12,7 +12,7 @@
 import { crc32 } from "node:zlib";
 import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { findWrongByte } from "../../base/wrong-byte.ts";
+import { findCorruptByte } from "../../base/wrong-byte.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { changeAndSync } from "../../ports/whole-file.ts";
 import { loadManifest, temporaryManifestPath, saveManifest } from "./manifest.ts";
@@ -144,7 +144,7 @@ class RunRepairer implements RunRepairReport {
   async #repairByte(run: Run, place: PageLocation, bytes: Buffer): Promise<boolean> {
     const end = bytes.length - checksumBytes;
     const stored = bytes.readUInt32LE(end);
-    const wrong = findWrongByte(bytes.subarray(0, end), stored, place.offset >>> 0);
+    const wrong = findCorruptByte(bytes.subarray(0, end), stored, place.offset >>> 0);
     if (wrong === undefined) return false;
     if (wrong !== "checksum") bytes[wrong.at] = wrong.right;
     await this.#write(run, place, bytes);

@@ -9,13 +9,17 @@ import { Engine } from "../../../src/engine/engine.ts";
 import type { LogAppend } from "../../../src/log/log.ts";
 import type { Channel, Network } from "../../../src/ports/network.ts";
 import type { Random } from "../../../src/ports/random.ts";
-import { Clients } from "../../../src/protocols/clients.ts";
-import type { Acceptor, ClientSocket, OpenPort } from "../../../src/protocols/open-port.ts";
+import { ClientRegistry } from "../../../src/protocols/clients.ts";
+import type {
+  ConnectionAcceptor,
+  ClientSocket,
+  PortOpener,
+} from "../../../src/protocols/open-port.ts";
 import { commandTable } from "../../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../../src/protocols/resp/listen.ts";
 import { listenerNames } from "../../../src/server/config/listen-address.ts";
 import { readSettings } from "../../../src/server/config/read-settings.ts";
-import { serverConfig } from "../../../src/server/config/server-config.ts";
+import { buildServerConfig } from "../../../src/server/config/server-config.ts";
 import { listenLazily } from "../../../src/server/listen-lazily.ts";
 import { respServerOptions, listenerStarters } from "../../../src/server/listeners.ts";
 import { startGateway } from "../../../src/server/processes/gateway.ts";
@@ -24,7 +28,7 @@ import type { ServedShard, ServeShardOptions } from "../../../src/server/process
 import { SharedPorts } from "../../../src/server/processes/shared-ports.ts";
 import { Server } from "../../../src/server/server.ts";
 import type {
-  JoinedShards,
+  MultiShardServices,
   ListenContext,
   ServerLog,
   StartListener,
@@ -58,7 +62,7 @@ export interface Machine {
   readonly faults: unknown[];
   wire(from: number, to: number): Wire;
   /** Waits until the shard listens. */
-  acceptorOf(shard: number, port: string): Promise<Acceptor>;
+  acceptorOf(shard: number, port: string): Promise<ConnectionAcceptor>;
 }
 
 /** No address is bound: every listener gets its connections from #opener(). */
@@ -67,13 +71,13 @@ const configOf = memoize(10, (protocol: string) => {
     return [`${name}-addr`, name === "resp" || name === protocol ? `127.0.0.1:${at + 1}` : "off"];
   });
   const flags = Object.fromEntries(addresses) as Record<string, string>;
-  return serverConfig(readSettings({ flags, environment: {} }).values);
+  return buildServerConfig(readSettings({ flags, environment: {} }).values);
 });
 
 export class SimulatedProcess {
   readonly clock: ProcessClock;
   readonly records: SteppedLog;
-  readonly acceptors = new Map<string, Acceptor>();
+  readonly acceptors = new Map<string, ConnectionAcceptor>();
   /** The connections that stay open through a handover. */
   readonly suspended = new Map<ClientSocket, string>();
   readonly #machine: Machine;
@@ -151,7 +155,7 @@ export class SimulatedProcess {
     this.#stop = () => server.stop();
   }
 
-  async #join(context: ListenContext): Promise<JoinedShards> {
+  async #join(context: ListenContext): Promise<MultiShardServices> {
     const served = await this.#serve(respServerOptions(context));
     served.reports.sendTo(context);
     return {
@@ -167,7 +171,7 @@ export class SimulatedProcess {
     const { engine, clock } = this;
     const { protocol, entry } = this.#machine.shape;
     const config = configOf(protocol === "mongo" || entry === this.#shard ? protocol : "resp");
-    const clients = new Clients(clock, engine.users, engine.limits);
+    const clients = new ClientRegistry(clock, engine.users, engine.limits);
     const context = { engine, clock, log: this.#log, clients, config, configNow: () => config };
     const served = await this.#serve(respServerOptions(context));
     const resp = await listenResp({
@@ -202,8 +206,8 @@ export class SimulatedProcess {
     await this.shards.prepareHandover();
   }
 
-  #opener(port: string): OpenPort {
-    const open: OpenPort = async (address, acceptor) => {
+  #opener(port: string): PortOpener {
+    const open: PortOpener = async (address, acceptor) => {
       this.acceptors.set(port, acceptor);
       return { ...address, close: async () => void this.acceptors.delete(port) };
     };

@@ -4,7 +4,7 @@ import type { Database } from "../../../src/engine/library/database-api.ts";
 import { createLibraryDatabase } from "../../../src/jobs/with-jobs.ts";
 import type { LogAppend } from "../../../src/log/log.ts";
 import { SeededRandom } from "../../../src/ports/seeded-random.ts";
-import type { Acceptor } from "../../../src/protocols/open-port.ts";
+import type { ConnectionAcceptor } from "../../../src/protocols/open-port.ts";
 import { SimulatedProcess } from "./simulated-process.ts";
 import type { Machine, Protocol, ServerShape } from "./simulated-process.ts";
 import { Stepper } from "./stepper.ts";
@@ -63,7 +63,7 @@ export class World implements Machine {
     return wire;
   }
 
-  async acceptorOf(shard: number, port: string): Promise<Acceptor> {
+  async acceptorOf(shard: number, port: string): Promise<ConnectionAcceptor> {
     const acceptor = this.processes[shard]?.acceptors.get(port);
     if (acceptor !== undefined) return acceptor;
     await this.stepper.sleep(RESTART_MS / 2);

@@ -9,7 +9,7 @@ import { printOutcome, formatOptional } from "../columns.ts";
 import { ServerError, usageError } from "../failures.ts";
 import {
   countWithNoun,
-  countText,
+  formatGroupedCount,
   absoluteAndRelativeTime,
   humanDuration,
   timeText,
@@ -158,7 +158,7 @@ function waitForTask(run: CommandContext, started: TaskResponse): Promise<TaskRe
   const ask = (): Promise<TaskResponse> => run.get(`${tasksPath}/${started.id}`);
   return pollUntilComplete(run, ask, ({ state, matched, scanned }) => {
     return state === "running"
-      ? `${countText(matched)} of ${countText(scanned)} so far`
+      ? `${formatGroupedCount(matched)} of ${formatGroupedCount(scanned)} so far`
       : undefined;
   });
 }

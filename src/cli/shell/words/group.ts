@@ -5,7 +5,7 @@ import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";
 import type { GroupResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, textColumn, formatOptional } from "../columns.ts";
-import { noneIfUnavailable } from "../failures.ts";
+import { ignoreForbiddenOrNotFound } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { fetchPages } from "../fetch-pages.ts";
 import type { CommandContext } from "../session.ts";
@@ -30,7 +30,7 @@ async function printSettings(
   { topic, group: name, limits = {} }: GroupResponse,
 ) {
   const listing = run.get<{ webhooks: WebhookInfo[] }>(apiPath`webhooks`);
-  const { webhooks = [] } = (await listing.catch(noneIfUnavailable)) ?? {};
+  const { webhooks = [] } = (await listing.catch(ignoreForbiddenOrNotFound)) ?? {};
   const webhook = webhooks.find((each) => each.topic === topic && each.group === name);
   const facts = [
     ["limits", Object.keys(limits).length === 0 ? "none" : JSON.stringify(limits)],

@@ -10,7 +10,7 @@ import { countColumn, printList, printOutcome, textColumn } from "../columns.ts"
 import { usageError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { limitSubjectKeywords } from "../parameters.ts";
-import { countText, sizeText } from "../human-readable.ts";
+import { formatGroupedCount, sizeText } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
 
@@ -63,7 +63,7 @@ export async function limits(run: CommandContext, given: ParsedArguments): Promi
 }
 
 export function limitRejectionText({ kind, name, limit, max, refused }: LimitReport): string {
-  const times = refused === 1 ? "once" : `${countText(refused)} times`;
+  const times = refused === 1 ? "once" : `${formatGroupedCount(refused)} times`;
   const why = `${limit} is ${amountText(limit, max)}`;
   return `The ${limitSubjectKinds[kind]} ${name} was refused ${times}: ${why}`;
 }
@@ -85,5 +85,5 @@ function wordOf(kind: LimitSubjectKind): string {
 }
 
 function amountText(limit: LimitName, amount: number): string {
-  return /bytes/i.test(limit) ? sizeText(amount) : countText(amount);
+  return /bytes/i.test(limit) ? sizeText(amount) : formatGroupedCount(amount);
 }

@@ -3,7 +3,7 @@ import type { ReloadResult } from "../../../protocols/http/server-control.ts";
 import { printOutcome } from "../columns.ts";
 import { ServerError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
-import { safeLine } from "../safe-text.ts";
+import { escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 
 export async function reload(run: CommandContext): Promise<void> {
@@ -21,5 +21,5 @@ export async function reload(run: CommandContext): Promise<void> {
     ...changed.map(({ setting, from, to }) => `${setting} was ${from || "off"}, is ${to || "off"}`),
     ...needRestart.map((setting) => `${setting} needs a restart`),
   ];
-  await run.screen.print(lines.map(safeLine));
+  await run.screen.print(lines.map(escapeTerminalLine));
 }

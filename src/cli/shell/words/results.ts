@@ -6,8 +6,8 @@ import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, textColumn } from "../columns.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { fetchPages } from "../fetch-pages.ts";
-import { countText } from "../human-readable.ts";
-import { safeLine } from "../safe-text.ts";
+import { formatGroupedCount } from "../human-readable.ts";
+import { escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";
 
@@ -46,7 +46,7 @@ export async function batch(run: CommandContext, given: ParsedArguments): Promis
   }
   if (run.format === "table") {
     const line = `${batchProgressText(info)}; the join is ${info.join.id} in ${info.join.topic}`;
-    await run.screen.print([safeLine(line)], "bold");
+    await run.screen.print([escapeTerminalLine(line)], "bold");
   }
   const names = ["topic", "id", "state", "result", "error"] as const;
   return printList<BatchChild>(run, {
@@ -57,6 +57,6 @@ export async function batch(run: CommandContext, given: ParsedArguments): Promis
 }
 
 export function batchProgressText({ total, done, dead, cancelled }: BatchInfo): string {
-  const others = `${countText(dead)} dead, ${countText(cancelled)} cancelled`;
-  return `${countText(done)} of ${countText(total)} done, ${others}`;
+  const others = `${formatGroupedCount(dead)} dead, ${formatGroupedCount(cancelled)} cancelled`;
+  return `${formatGroupedCount(done)} of ${formatGroupedCount(total)} done, ${others}`;
 }

@@ -2,7 +2,7 @@
 import type { ScheduleResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { printOutcome, formatOptional } from "../columns.ts";
-import { noneIfUnavailable } from "../failures.ts";
+import { ignoreForbiddenOrNotFound } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { absoluteAndRelativeTime } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
@@ -14,7 +14,7 @@ export async function schedule(run: CommandContext, given: ParsedArguments): Pro
   const name = given.required("schedule");
   // The default payload is `null`, because typed jobs and workflows require JSON.
   const payload = (await readPayloadArgument(run, given)) ?? Buffer.from("null");
-  const existing = await readSchedules(run, topic).catch(noneIfUnavailable);
+  const existing = await readSchedules(run, topic).catch(ignoreForbiddenOrNotFound);
   const old = existing?.find((each) => each.name === name);
   if (old !== undefined) {
     await run.confirm(`The schedule ${name} of ${topic} (${old.cron}) will be replaced.`);

@@ -11,16 +11,16 @@ import {
   formatOptional,
   timeColumn,
 } from "../columns.ts";
-import { noneIfUnavailable, ServerError, suggestionSuffix } from "../failures.ts";
+import { ignoreForbiddenOrNotFound, ServerError, suggestionSuffix } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import {
   countWithNoun,
-  isHeldDueTime,
+  isPlaceholderDueTime,
   absoluteAndRelativeTime,
   sizeText,
   timeText,
 } from "../human-readable.ts";
-import { safeLine } from "../safe-text.ts";
+import { escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";
 import type { ShellTimeZone } from "../zone.ts";
@@ -59,10 +59,10 @@ export async function show(run: CommandContext, given: ParsedArguments): Promise
   }
   const { screen, zone } = run;
   const stateName =
-    life.state === "pending" && isHeldDueTime(life.dueAt ?? 0) ? "held" : life.state;
+    life.state === "pending" && isPlaceholderDueTime(life.dueAt ?? 0) ? "held" : life.state;
   const state = stateTexts[stateName] ?? `is ${stateName}`;
   const facts = [...factsOf(life, zone), ...(await jobFacts(run, life))];
-  await screen.print([safeLine(`${life.id} in ${life.topic} ${state}`)], "bold");
+  await screen.print([escapeTerminalLine(`${life.id} in ${life.topic} ${state}`)], "bold");
   await screen.print(formatNameValueLines(facts.filter(([, value]) => value !== "")));
   if (life.history.length === 0) return;
   await screen.print([""]);
@@ -88,7 +88,7 @@ async function jobFacts(
   run: CommandContext,
   life: EventHistoryResponse,
 ): Promise<(readonly [string, string])[]> {
-  const read = <Body>(path: string) => run.get<Body>(path).catch(noneIfUnavailable);
+  const read = <Body>(path: string) => run.get<Body>(path).catch(ignoreForbiddenOrNotFound);
   const outcome = await read<EventResult>(apiPath`topics/${life.topic}/events/${life.id}/result`);
   const batchId = life.meta?.[BATCH_TAG];
   const batch = batchId ? await read<BatchInfo>(apiPath`batches/${batchId}`) : undefined;

@@ -8,8 +8,8 @@ import type { TopicResponse } from "../responses.ts";
 import { printList, tagsText, textColumn, formatOptional } from "../columns.ts";
 import { ServerError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
-import { countWithNoun, countText, sizeText, humanDuration } from "../human-readable.ts";
-import { safeJson, safeLine } from "../safe-text.ts";
+import { countWithNoun, formatGroupedCount, sizeText, humanDuration } from "../human-readable.ts";
+import { toTerminalSafeJson, escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines, Table } from "../table.ts";
 import { findStatusProblems } from "./attention.ts";
@@ -30,12 +30,14 @@ export async function status(run: CommandContext): Promise<void> {
   const facts = factsOf(findings).filter(([, text]) => text !== "");
   if (run.format === "json") {
     const events = topics && backlogOf(topics);
-    await run.screen.print([safeJson({ ...readiness, attention, events, limits, server })]);
+    await run.screen.print([
+      toTerminalSafeJson({ ...readiness, attention, events, limits, server }),
+    ]);
   } else if (run.format === "table") {
     const shown = attention.slice(0, LINES_MAX);
     if (attention.length > shown.length) shown.push(`and ${attention.length - shown.length} more`);
     await run.screen.print([headlineOf(findings, attention.length)], "bold");
-    await run.screen.print(shown.map((line) => `  ${safeLine(line)}`));
+    await run.screen.print(shown.map((line) => `  ${escapeTerminalLine(line)}`));
     await run.screen.print(["", ...formatNameValueLines(facts)]);
     await printNearest(run, limits ?? []);
   } else {
@@ -50,7 +52,7 @@ export async function status(run: CommandContext): Promise<void> {
 
 export function backlogText(topics: readonly TopicResponse[]): string {
   const sums = Object.entries(backlogOf(topics));
-  return sums.map(([name, sum]) => `${countText(sum)} ${name}`).join(", ");
+  return sums.map(([name, sum]) => `${formatGroupedCount(sum)} ${name}`).join(", ");
 }
 
 function backlogOf(topics: readonly TopicResponse[]): Record<string, number> {
@@ -115,7 +117,7 @@ function factsOf({ server, topics, groups, schedules, limits = [] }: StatusFindi
       "limits",
       limits.length === 0
         ? ""
-        : `${countText(limits.length)}, with ${countWithNoun(refusals, "refusal")}`,
+        : `${formatGroupedCount(limits.length)}, with ${countWithNoun(refusals, "refusal")}`,
     ],
   ];
 }

@@ -19,7 +19,7 @@ import { ServerError, usageError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { fetchPages } from "../fetch-pages.ts";
 import { absoluteAndRelativeTime, humanDuration, timeText } from "../human-readable.ts";
-import { safeLine } from "../safe-text.ts";
+import { escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";
 import type { Column } from "../table.ts";
@@ -90,7 +90,7 @@ export async function steps(run: CommandContext, given: ParsedArguments): Promis
   if (run.format === "json") return printOutcome(run, found, "");
   if (run.format === "table") {
     const facts = factsOf(found, run.zone).filter(([, text]) => text !== "");
-    await run.screen.print([safeLine(`Run ${runText(found)}: ${found.state}`)], "bold");
+    await run.screen.print([escapeTerminalLine(`Run ${runText(found)}: ${found.state}`)], "bold");
     await run.screen.print([...formatNameValueLines(facts), ""]);
   }
   return printList(run, { pages: [found.steps], columns: stepColumns, empty: "No steps" });

@@ -1,5 +1,5 @@
 /** Declares the calls between shards that concern points, and maps series to shards. */
-import { SLOT_COUNT } from "../../../base/crc16.ts";
+import { HASH_SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Links, LinkService } from "../../../cluster/links.ts";
 import type { SlotMap, StoredSlotMap } from "../../../cluster/slot-map.ts";
@@ -46,7 +46,7 @@ export interface PointShardLinks {
   readonly service: LinkService<PointShardCalls>;
 }
 
-const SLOT_BITS = Math.log2(SLOT_COUNT);
+const SLOT_BITS = Math.log2(HASH_SLOT_COUNT);
 /**
  * 2^32 divided by the golden ratio. Multiplying by it spreads consecutive ids evenly over the hash
  * slots.

@@ -11,7 +11,7 @@
  * loops points back (loop-probes.ts) counts as unreachable.
  */
 import { toCronosError } from "../../../base/errors.ts";
-import { maskedUrl } from "../../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../../base/masked-url.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -168,7 +168,7 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
 
   /** The destinations for use in messages, with passwords masked. */
   get #displayName(): string {
-    return this.#destinations.map(maskedUrl).join(" ");
+    return this.#destinations.map(redactUrlSecrets).join(" ");
   }
 
   async #run(): Promise<void> {
@@ -207,7 +207,7 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
         this.problem = undefined;
         return;
       } catch (error) {
-        const problem = `cannot send to ${maskedUrl(destination)}: ${toCronosError(error).message}`;
+        const problem = `cannot send to ${redactUrlSecrets(destination)}: ${toCronosError(error).message}`;
         this.problem = problem;
         if (rounds === 0) warn(`Subscription ${shown(this.definition)} ${problem}`);
         this.#next++;

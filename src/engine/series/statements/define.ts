@@ -2,7 +2,7 @@
  * Executes the CREATE, ALTER and DROP statements for databases, policies, continuous queries,
  * subscriptions and bindings, and ALTER MEASUREMENT.
  */
-import { maskedUrl } from "../../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../../base/masked-url.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printExpression } from "../../../influxql/print-expression.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
@@ -166,7 +166,7 @@ function createSubscription(
 function checkDestination(text: string): void {
   const [, port] = /^(?:udp|https?):\/\/[^/?#\s]*:(\d{1,5})(?:[/?#]\S*)?$/.exec(text) ?? [];
   if (port !== undefined && Number(port) <= 65_535) return;
-  throw seriesError("INVALID_ARGUMENT", `invalid subscription URL: ${maskedUrl(text)}`);
+  throw seriesError("INVALID_ARGUMENT", `invalid subscription URL: ${redactUrlSecrets(text)}`);
 }
 
 function dropSubscription(

@@ -3,7 +3,7 @@
  * matching document has a key in the ranges. The converse holds only if the ranges are exact.
  */
 import type { Key } from "../../../base/key.ts";
-import { compareKeys, keyAfterPrefix, keyBytes, keyU8 } from "../../../base/key.ts";
+import { compareKeys, keyAfterPrefix, encodeKeyBytes, keyU8 } from "../../../base/key.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import {
   typeClassOf,
@@ -247,7 +247,10 @@ function isCollated({ collation, skipsText = false }: IndexFieldTraits): boolean
  */
 function regexRanges(regex: BsonRegex, field: IndexFieldTraits): KeyRanges | undefined {
   if (isCollated(field)) return undefined;
-  const text = keyBytes(Buffer.from(literalStart(regex), "utf8").toString("latin1")).slice(0, -2);
+  const text = encodeKeyBytes(Buffer.from(literalStart(regex), "utf8").toString("latin1")).slice(
+    0,
+    -2,
+  );
   const start = keyU8(typeClasses.string) + text;
   const expressions = point(keyU8(typeClasses.regex));
   return { ranges: [point(start), expressions], arePoints: false, isExact: false };

@@ -7,7 +7,7 @@
  * Scores are not stored. They are computed from the documents, which are read anyway.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyBytes } from "../../../base/key.ts";
+import { encodeKeyBytes } from "../../../base/key.ts";
 import type { TextIndex } from "../../../mql/filter/text/text-index.ts";
 import { compileTextSearch } from "../../../mql/filter/text/text-search.ts";
 import type { Index } from "../bucket.ts";
@@ -74,7 +74,7 @@ function termKeys(terms: Iterable<string>): readonly Key[] {
   for (const term of terms) {
     const bytes = beyondAscii.test(term) ? Buffer.from(term, "utf8").toString("latin1") : term;
     isCut ||= bytes.length > TERM_BYTES_MAX;
-    keys.push(keyBytes(bytes.slice(0, TERM_BYTES_MAX)));
+    keys.push(encodeKeyBytes(bytes.slice(0, TERM_BYTES_MAX)));
   }
   return isCut ? [...new Set(keys)] : keys;
 }

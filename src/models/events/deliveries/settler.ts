@@ -7,7 +7,7 @@
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
-import { recordingSpan } from "../../../ports/tracing.ts";
+import { activeRecordingSpan } from "../../../ports/tracing.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { computeBackoffMs, retryPolicyOfEvent } from "../messages/retry-policy.ts";
@@ -72,7 +72,7 @@ interface Settlement {
 interface Pending extends Settlement {
   readonly at: GroupPartition | undefined;
   /** The trace span of the request, if it is being traced. */
-  readonly traced: ReturnType<typeof recordingSpan>;
+  readonly traced: ReturnType<typeof activeRecordingSpan>;
   readonly resolve: (committedOffset: number) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -150,7 +150,7 @@ export class DeliveryOutcomeWriter {
     delivery.isAcknowledged = outcome.ok;
     const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
     return new Promise((resolve, reject) => {
-      this.#pending.push({ delivery, outcome, at, traced: recordingSpan(), resolve, reject });
+      this.#pending.push({ delivery, outcome, at, traced: activeRecordingSpan(), resolve, reject });
       if (this.#scheduled) return;
       this.#scheduled = true;
       this.#clock.soon(() => this.flush());

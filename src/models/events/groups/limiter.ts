@@ -4,7 +4,7 @@
  * An event whose key is at its limit is parked (park.ts), so that later events need not wait.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyText, readKeyText } from "../../../base/key.ts";
+import { encodeKeyText, readKeyText } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
@@ -181,7 +181,7 @@ export class GroupLimiter {
     this.#whole.store(tx, prefix, time);
     for (const key of this.#unstored) {
       const gate = this.#gates.get(key);
-      const row = prefix + keyText(key);
+      const row = prefix + encodeKeyText(key);
       if (gate === undefined) tx.delete(row);
       else gate.store(tx, row, time);
     }

@@ -5,7 +5,7 @@
  */
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
-import { keyText, keyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyText, keyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
 import type { RetryRef, RetryRowQueue } from "./retry-queue.ts";
@@ -82,13 +82,13 @@ export class ParkedQueue implements RetryRowQueue {
   }
 
   rowKey(key: string, offset: number): Key {
-    return this.#prefix + keyText(key) + keyU48(offset);
+    return this.#prefix + encodeKeyText(key) + keyU48(offset);
   }
 
   /** Takes the key's oldest undelivered event. */
   take(view: ReadView, key: string): RetryRef | undefined {
     if (!this.#waiting.has(key)) return undefined;
-    const prefix = this.#prefix + keyText(key);
+    const prefix = this.#prefix + encodeKeyText(key);
     for (const [row] of view.range(prefix, prefixEnd(prefix))) {
       if (!this.#out.has(row)) return this.takeRow(row);
     }

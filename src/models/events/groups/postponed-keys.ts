@@ -4,7 +4,7 @@
  * doubled.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyText, readKeyText } from "../../../base/key.ts";
+import { encodeKeyText, readKeyText } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
@@ -67,7 +67,7 @@ export class PostponedKeys {
   }
 
   #set(tx: Transaction, key: string, until: number | undefined): void {
-    const row = this.#prefix + keyText(key);
+    const row = this.#prefix + encodeKeyText(key);
     if (until === undefined) tx.delete(row);
     else tx.put(row, encodeJsonRowValue(until));
     const before = this.until(key);

@@ -7,7 +7,7 @@
  * are deleted as a key range.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyText, keyU16, keyU48, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyText, keyU16, keyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
@@ -49,7 +49,7 @@ export class HistoryRows {
     topic: TopicIdentity,
     { id, note }: { id: string; note: HistoryNote },
   ): void {
-    const idKey = keyText(id);
+    const idKey = encodeKeyText(id);
     if (idKey.length > ID_KEY_LENGTH_MAX) return;
     const newest = this.#generation(tx, topic);
     newest.notes++;
@@ -68,7 +68,7 @@ export class HistoryRows {
   ): TimedHistoryNote[] {
     const notes: TimedHistoryNote[] = [];
     for (const begunAt of generationsOf(view, topic).toReversed()) {
-      const prefix = topicHistoryNotesPrefix(topic.id) + keyU48(begunAt) + keyText(id);
+      const prefix = topicHistoryNotesPrefix(topic.id) + keyU48(begunAt) + encodeKeyText(id);
       const newest = { reverse: true, limit: limit - notes.length };
       for (const [key, value] of view.range(prefix, prefixEnd(prefix), newest)) {
         notes.push({

@@ -54,7 +54,7 @@
 import type { Key } from "../../../base/key.ts";
 import {
   keyAfterPrefix,
-  keyText,
+  encodeKeyText,
   keyU16,
   keyU32,
   keyU48,
@@ -168,8 +168,10 @@ export function prefixEnd(prefix: Key): Key {
 
 export function topicKey(topic: TopicRef): Key {
   if (topicRefNamespaceId(topic) === GLOBAL_TOPIC_NAMESPACE_ID)
-    return topicPrefix + keyText(topicRefName(topic));
-  return scopedTopicPrefix + keyU32(topicRefNamespaceId(topic)) + keyText(topicRefName(topic));
+    return topicPrefix + encodeKeyText(topicRefName(topic));
+  return (
+    scopedTopicPrefix + keyU32(topicRefNamespaceId(topic)) + encodeKeyText(topicRefName(topic))
+  );
 }
 
 /** Decodes the key of a topic's row. */
@@ -219,7 +221,7 @@ export function groupsPrefix(topicId: number): Key {
 }
 
 export function groupKey(topicId: number, group: string): Key {
-  return groupsPrefix(topicId) + keyText(group);
+  return groupsPrefix(topicId) + encodeKeyText(group);
 }
 
 /** Returns the name of the group with this key. */
@@ -228,7 +230,7 @@ export function groupKeyName(key: Key): string {
 }
 
 export function webhookKey(topicId: number, group: string): Key {
-  return webhookPrefix + keyU32(topicId) + keyText(group);
+  return webhookPrefix + keyU32(topicId) + encodeKeyText(group);
 }
 
 export function readWebhookKey(key: Key): { topicId: number; name: string } {
@@ -310,7 +312,7 @@ export function schedulesPrefix(topicId?: number): Key {
 }
 
 export function scheduleKey(topicId: number, name: string): Key {
-  return schedulesPrefix(topicId) + keyText(name);
+  return schedulesPrefix(topicId) + encodeKeyText(name);
 }
 
 export function scheduleKeyName(key: Key): string {

@@ -15,15 +15,15 @@
  *   9  renamed tags   measurement u32                                 renamed-tags.ts
  *
  * Integers are big-endian in keys and little-endian in values. A tag key is escaped and terminated
- * by keyBytes(). If it is longer than PART_BYTES_MAX, it is truncated and followed by 00 02 and its
- * SHA-256.
+ * by encodeKeyBytes(). If it is longer than PART_BYTES_MAX, it is truncated and followed by 00 02
+ * and its SHA-256.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import {
   joinKey,
   keyAfterPrefix,
-  keyBytes,
+  encodeKeyBytes,
   keyU32,
   keyU8,
   readKeyBytes,
@@ -107,7 +107,7 @@ export function prefixEnd(prefix: Key): Key {
 
 /** Encodes a tag key, given as a binary string, for use in a row key. */
 export function encodeTagKeyPart(binary: string): Key {
-  const whole = keyBytes(binary);
+  const whole = encodeKeyBytes(binary);
   if (whole.length <= PART_BYTES_MAX) return whole;
   // Do not truncate inside an escape sequence, because its 00 byte would terminate the part.
   const isInEscape = whole.charCodeAt(PART_BYTES_MAX - 1) === 0;
@@ -117,7 +117,8 @@ export function encodeTagKeyPart(binary: string): Key {
 
 /** Returns the tag key if encodeTagKeyPart() would truncate it, and "" otherwise. */
 export function tagKeyIfTruncated(binary: string): string {
-  const isCut = binary.length * 2 > PART_BYTES_MAX && keyBytes(binary).length > PART_BYTES_MAX;
+  const isCut =
+    binary.length * 2 > PART_BYTES_MAX && encodeKeyBytes(binary).length > PART_BYTES_MAX;
   return isCut ? binary : "";
 }
 

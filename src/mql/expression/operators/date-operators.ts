@@ -1,5 +1,5 @@
 /** Implements $dateAdd, $dateSubtract, $dateDiff and $dateTrunc. */
-import { TIME_MAX, utc } from "../../../base/time-zone.ts";
+import { ZONED_TIME_MS_MAX, utc } from "../../../base/time-zone.ts";
 import type { TimeZone } from "../../../base/time-zone.ts";
 import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import { BsonDate, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
@@ -82,8 +82,10 @@ function dateAddOperator(sign: 1 | -1): Operator {
     const zone = timeZoneParameter(given);
     const number = Number(amount) * sign;
     const moved =
-      Math.abs(number) > TIME_MAX ? number : addTimeUnits(time, { unit, amount: number, zone });
-    if (Math.abs(moved) <= TIME_MAX) return new BsonDate(moved);
+      Math.abs(number) > ZONED_TIME_MS_MAX
+        ? number
+        : addTimeUnits(time, { unit, amount: number, zone });
+    if (Math.abs(moved) <= ZONED_TIME_MS_MAX) return new BsonDate(moved);
     throw mqlError(5166406, `${name} overflowed`);
   });
 }

@@ -5,7 +5,7 @@
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { createEnvelope, envelopeKinds } from "./envelope.ts";
-import type { Outbox } from "./outbox.ts";
+import type { EnvelopeOutbox } from "./outbox.ts";
 
 /**
  * The number of unread bytes at which a sender stops. This value and MESSAGE_OVERHEAD_BYTES are
@@ -22,7 +22,7 @@ export interface CallMessageReader {
 
 export class CallFlowControl {
   readonly #call: number;
-  readonly #outbox: Pick<Outbox, "add">;
+  readonly #outbox: Pick<EnvelopeOutbox, "add">;
   readonly #reader: CallMessageReader;
   /** The number of bytes sent that the peer has not yet reported as read. */
   #unreadBytes = 0;
@@ -35,7 +35,7 @@ export class CallFlowControl {
   #isPassing = false;
   #end: "received" | "passed" | undefined;
 
-  constructor(call: number, outbox: Pick<Outbox, "add">, reader: CallMessageReader) {
+  constructor(call: number, outbox: Pick<EnvelopeOutbox, "add">, reader: CallMessageReader) {
     this.#call = call;
     this.#outbox = outbox;
     this.#reader = reader;

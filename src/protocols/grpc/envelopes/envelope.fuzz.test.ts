@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import fc from "fast-check";
 import { isCronosError } from "../../../base/errors.ts";
-import { messageDefinition } from "../messages/proto-file.ts";
+import { messageCodecByName } from "../messages/proto-file.ts";
 import {
   decodeMetadata,
   encodeEnvelopes,
@@ -30,7 +30,7 @@ function readAll(message: Buffer): Envelope[] {
 }
 
 test("envelopes are encoded and decoded as the proto file defines", () => {
-  const codec = messageDefinition("Envelopes");
+  const codec = messageCodecByName("Envelopes");
   const names = Object.keys(envelopeKinds).map((name) => name.toUpperCase());
   const property = fc.property(fc.array(anEnvelope), (made) => {
     const all = made.map((each) => ({ ...each }));

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { createEnvelope, envelopeKinds, envelopeSize } from "./envelope.ts";
-import { Outbox } from "./outbox.ts";
+import { EnvelopeOutbox } from "./outbox.ts";
 
 function newOutbox() {
   const writes: { readonly length: number; readonly sent: () => void }[] = [];
-  const outbox = new Outbox({
+  const outbox = new EnvelopeOutbox({
     write: ({ length }, sent) => void writes.push({ length, sent }),
     onEmpty: () => {},
   });

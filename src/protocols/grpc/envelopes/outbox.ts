@@ -11,20 +11,20 @@ import type { Envelope } from "./envelope.ts";
 /** The maximum message size. Only a message with a single envelope may exceed it. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
 
-export interface OutboxOptions {
+export interface EnvelopeOutboxOptions {
   /** Sends a message, and calls `sent` when the next one may follow. */
   write(message: Buffer, sent: () => void): void;
   /** Called when all queued envelopes have been sent. */
   onEmpty(): void;
 }
 
-export class Outbox {
-  readonly #options: OutboxOptions;
+export class EnvelopeOutbox {
+  readonly #options: EnvelopeOutboxOptions;
   readonly #waiting = new Fifo<Envelope>();
   #bytes = 0;
   #isBusy = false;
 
-  constructor(options: OutboxOptions) {
+  constructor(options: EnvelopeOutboxOptions) {
     this.#options = options;
   }
 

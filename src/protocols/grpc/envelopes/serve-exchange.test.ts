@@ -9,14 +9,14 @@ import {
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
-import { messageDefinition } from "../messages/proto-file.ts";
+import { messageCodecByName } from "../messages/proto-file.ts";
 import { FLOW_WINDOW_BYTES } from "./call-flow.ts";
 
 const publish = "EventService/Publish";
 
 function event(id: string): Buffer {
   const fields = { message_id: id, topic: "t", schedule_ts: 1, payload: Buffer.from("x") };
-  return messageDefinition("PublishRequest").serialize({ event: fields });
+  return messageCodecByName("PublishRequest").serialize({ event: fields });
 }
 
 test("an exchange answers each call, and ends when its client does", async (t) => {
@@ -72,7 +72,7 @@ test("malformed bytes or a duplicate call number end the exchange", async (t) =>
 test("a call that sends beyond its window is ended", async (t) => {
   const exchange = openExchange(t, (await serveDatabase(t)).address);
   const request = { operation: "begin".padEnd(1000) };
-  const bytes = messageDefinition("DataRequest").serialize(request);
+  const bytes = messageCodecByName("DataRequest").serialize(request);
   const length = (2 * FLOW_WINDOW_BYTES) / 1000;
   const messages = Array.from({ length }, () => ({ call: 1, kind: "MESSAGE", bytes }));
   exchange.send(openCallEnvelope(1, "DataService/Transact"), ...messages);

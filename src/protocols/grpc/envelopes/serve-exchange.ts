@@ -14,7 +14,7 @@ import { toGrpcStatus } from "../messages/grpc-status.ts";
 import type { LongLivedCalls } from "../services/long-lived-calls.ts";
 import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
-import { Outbox } from "./outbox.ts";
+import { EnvelopeOutbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import { EnvelopedServerCall, statusEnvelope } from "./served-call.ts";
@@ -43,7 +43,7 @@ export function serveExchange(outer: InterceptedCall, options: ExchangeOptions):
 
 class Exchange implements ParentExchange {
   readonly outer: InterceptedCall;
-  readonly outbox: Outbox;
+  readonly outbox: EnvelopeOutbox;
   readonly peer: string;
   readonly #options: ExchangeOptions;
   readonly #calls = new Map<number, EnvelopedServerCall>();
@@ -58,7 +58,7 @@ class Exchange implements ParentExchange {
     this.outer = outer;
     this.peer = outer.getPeer();
     this.#options = options;
-    this.outbox = new Outbox({
+    this.outbox = new EnvelopeOutbox({
       write: (message, sent) => outer.sendMessage(message, sent),
       onEmpty: () => this.#endOrResume(),
     });

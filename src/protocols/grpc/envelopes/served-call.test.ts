@@ -9,9 +9,9 @@ import {
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { until } from "../../../../test/support/until.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
-import { Clients } from "../../clients.ts";
+import { ClientRegistry } from "../../clients.ts";
 import { listenGrpc } from "../listen.ts";
-import { messageDefinition } from "../messages/proto-file.ts";
+import { messageCodecByName } from "../messages/proto-file.ts";
 import type { CallObservation } from "../services/call-tracking.ts";
 
 test("each call of an exchange has its own login", async (t) => {
@@ -35,14 +35,14 @@ test("each call of an exchange has its own login", async (t) => {
 test("calls are counted by their own rpcs, and end with their exchange", async (t) => {
   const { database } = await serveDatabase(t);
   const clock = new RealClock();
-  const clients = new Clients(clock, database.users);
+  const clients = new ClientRegistry(clock, database.users);
   const ended: string[] = [];
   const onCall = ({ method, code }: CallObservation) => void ended.push(`${method} ${code}`);
   const options = { engine: database, address: "127.0.0.1:0", clock, clients, onCall };
   const listener = await listenGrpc(options);
   t.after(() => listener.close());
   const exchange = openExchange(t, listener.address);
-  const bytes = messageDefinition("SubscribeRequest").serialize({ topic: "t" });
+  const bytes = messageCodecByName("SubscribeRequest").serialize({ topic: "t" });
   for (const call of [1, 2]) {
     exchange.send(...unaryCallEnvelopes(call, "EventService/Subscribe", bytes));
     await exchange.next(call, "HEADERS");

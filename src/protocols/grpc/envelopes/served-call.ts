@@ -8,7 +8,7 @@ import { afterPromises } from "../../../ports/machine-time.ts";
 import { CallFlowControl } from "./call-flow.ts";
 import { encodeMetadata, createEnvelope, envelopeKinds, noBytes } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
-import type { Outbox } from "./outbox.ts";
+import type { EnvelopeOutbox } from "./outbox.ts";
 
 /** The call interface that interceptors take and return. */
 export type InterceptedCall = Parameters<ServerInterceptor>[1];
@@ -18,7 +18,7 @@ type Listener = Parameters<InterceptedCall["start"]>[0];
 
 /** The exchange (a stream shared by many calls) that carries a call. */
 export interface ParentExchange {
-  readonly outbox: Pick<Outbox, "add">;
+  readonly outbox: Pick<EnvelopeOutbox, "add">;
   /** The underlying gRPC call of the exchange, which provides the connection's details. */
   readonly outer: InterceptedCall;
   readonly peer: string;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { GroupLimits } from "../../../engine/events/events-api.ts";
 import { groupInfoFromMessage, groupMessage } from "./convert-groups.ts";
 import type { ConsumerGroupMetadataMessage } from "./messages.ts";
-import { messageDefinition } from "./proto-file.ts";
+import { messageCodecByName } from "./proto-file.ts";
 
 const limits: readonly GroupLimits[] = [
   {},
@@ -14,7 +14,7 @@ const limits: readonly GroupLimits[] = [
 ];
 
 test("groupInfoFromMessage undoes groupMessage", () => {
-  const definition = messageDefinition("ConsumerGroupMetadata");
+  const definition = messageCodecByName("ConsumerGroupMetadata");
   for (const limit of limits) {
     const info = {
       group: "g",

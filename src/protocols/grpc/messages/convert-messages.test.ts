@@ -26,11 +26,11 @@ import type {
   ScheduleMessage,
   TopicInfoMessage,
 } from "./messages.ts";
-import { messageDefinition } from "./proto-file.ts";
+import { messageCodecByName } from "./proto-file.ts";
 
 /** Encodes a message and decodes it again. */
 function overTheWire<Message extends object>(name: string, message: Message): Message {
-  const codec = messageDefinition(name);
+  const codec = messageCodecByName(name);
   return codec.deserialize(codec.serialize(message)) as Message;
 }
 

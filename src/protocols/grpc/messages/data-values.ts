@@ -22,7 +22,7 @@ const INTEGER_DIGITS_MAX = 20;
 const DEPTH_MAX = 8;
 
 /** Converts a value to its DataValue message. */
-export function encodeData(value: DataValue | void): DataValueMessage {
+export function encodeDataValue(value: DataValue | void): DataValueMessage {
   // Callers may pass null for an option that is not set.
   if (value === undefined || value === null) return {};
   if (typeof value === "boolean") return { boolean: value };
@@ -30,14 +30,14 @@ export function encodeData(value: DataValue | void): DataValueMessage {
   if (typeof value === "bigint") return { integer: value.toString() };
   if (typeof value === "string") return { text: value };
   if (isBytes(value)) return { bytes: value };
-  if (isList(value)) return { list: { values: value.map(encodeData) } };
+  if (isList(value)) return { list: { values: value.map(encodeDataValue) } };
   const entries = Object.entries(value).filter(([, each]) => each !== undefined && each !== null);
-  const values = entries.map(([name, each]) => [name, encodeData(each)] as const);
+  const values = entries.map(([name, each]) => [name, encodeDataValue(each)] as const);
   return { fields: { values: Object.fromEntries(values) } };
 }
 
 /** Converts a DataValue message to its value. Throws INVALID_ARGUMENT if it is malformed. */
-export function decodeData(message: DataValueMessage, depth = 0): DataValue {
+export function decodeDataValue(message: DataValueMessage, depth = 0): DataValue {
   if (depth > DEPTH_MAX) throw malformed(`at most ${DEPTH_MAX} levels of nesting`);
   if (message.bytes !== undefined) return Buffer.from(message.bytes);
   if (message.text !== undefined) return message.text;
@@ -45,11 +45,13 @@ export function decodeData(message: DataValueMessage, depth = 0): DataValue {
   if (message.number !== undefined) return message.number;
   if (message.integer !== undefined) return integerIn(message.integer);
   if (message.list !== undefined) {
-    return message.list.values.map((each) => decodeData(each, depth + 1));
+    return message.list.values.map((each) => decodeDataValue(each, depth + 1));
   }
   if (message.fields === undefined) return undefined;
   const entries = Object.entries(message.fields.values);
-  return Object.fromEntries(entries.map(([name, each]) => [name, decodeData(each, depth + 1)]));
+  return Object.fromEntries(
+    entries.map(([name, each]) => [name, decodeDataValue(each, depth + 1)]),
+  );
 }
 
 function integerIn(text: string): bigint {

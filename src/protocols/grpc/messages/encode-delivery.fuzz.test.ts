@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { deliverySize, encodeDelivery } from "./encode-delivery.ts";
 import type { EventMessage } from "./messages.ts";
-import { messageDefinition } from "./proto-file.ts";
+import { messageCodecByName } from "./proto-file.ts";
 
 interface DeliveryMessage {
   readonly event?: EventMessage;
@@ -36,8 +36,8 @@ const given = fc.record({
 });
 
 test("protobufjs decodes the output of encodeDelivery to the events and the server's fields", () => {
-  const eventCodec = messageDefinition("Event");
-  const deliveryCodec = messageDefinition("Delivery");
+  const eventCodec = messageCodecByName("Event");
+  const deliveryCodec = messageCodecByName("Delivery");
   const head = fc.record({
     deliveryId: fc.string({ maxLength: 200, unit: "grapheme" }),
     attempt: fc.nat({ max: 1000 }),

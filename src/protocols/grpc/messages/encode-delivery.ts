@@ -15,22 +15,22 @@ import { allocateBuffer } from "../../../base/allocate.ts";
 import {
   encodeBytesField,
   varintSize,
-  wireBytes,
-  wireVarint,
+  WIRE_TYPE_BYTES,
+  WIRE_TYPE_VARINT,
   writeVarint,
 } from "../../../base/protobuf.ts";
 import type { EncodedDelivery, EncodedEvent } from "../../../engine/events/encoded-events.ts";
 
-const eventTag = (1 << 3) | wireBytes;
-const replayOffsetTag = (2 << 3) | wireVarint;
-const deliveryIdTag = (2 << 3) | wireBytes;
-const attemptTag = (3 << 3) | wireVarint;
-const ackTimeoutTag = (4 << 3) | wireVarint;
-const batchTag = (5 << 3) | wireBytes;
-const lastAttemptTag = (8 << 3) | wireVarint;
-const createdTag = (6 << 3) | wireVarint;
-const offsetTag = (7 << 3) | wireVarint;
-const partitionTag = (8 << 3) | wireVarint;
+const eventTag = (1 << 3) | WIRE_TYPE_BYTES;
+const replayOffsetTag = (2 << 3) | WIRE_TYPE_VARINT;
+const deliveryIdTag = (2 << 3) | WIRE_TYPE_BYTES;
+const attemptTag = (3 << 3) | WIRE_TYPE_VARINT;
+const ackTimeoutTag = (4 << 3) | WIRE_TYPE_VARINT;
+const batchTag = (5 << 3) | WIRE_TYPE_BYTES;
+const lastAttemptTag = (8 << 3) | WIRE_TYPE_VARINT;
+const createdTag = (6 << 3) | WIRE_TYPE_VARINT;
+const offsetTag = (7 << 3) | WIRE_TYPE_VARINT;
+const partitionTag = (8 << 3) | WIRE_TYPE_VARINT;
 
 /** Reports that a delivery was revoked, and why. */
 export interface Revocation {

@@ -10,13 +10,13 @@ import {
   encodePublishResponse,
   encodeReceipts,
 } from "./encode-response.ts";
-import { messageDefinition } from "./proto-file.ts";
+import { messageCodecByName } from "./proto-file.ts";
 
 const large = Number.MAX_SAFE_INTEGER;
 const wrong = new CronosError("INVALID_ARGUMENT", "message_id is required");
 
 function read(message: string, bytes: Buffer): object {
-  return messageDefinition(message).deserialize(bytes);
+  return messageCodecByName(message).deserialize(bytes);
 }
 
 test("encodePublishResponse distinguishes a stored event from a duplicate", () => {

@@ -4,13 +4,13 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { EventMessage } from "./messages.ts";
 import {
   findDefinition,
-  messageDefinition,
+  messageCodecByName,
   serviceDefinition,
   serviceByFullName,
 } from "./proto-file.ts";
 
-test("messageDefinition() keeps the wire names, and decodes int64 as numbers", () => {
-  const codec = messageDefinition("Event");
+test("messageCodecByName() keeps the wire names, and decodes int64 as numbers", () => {
+  const codec = messageCodecByName("Event");
   const sent = { message_id: "a", schedule_ts: 2 ** 53 - 1, payload: Buffer.of(1) };
   const read = codec.deserialize(codec.serialize({ ...sent, meta: { k: "v" } }));
   const { message_id, schedule_ts, payload, meta, topic } = { ...read } as EventMessage;
@@ -34,7 +34,7 @@ test("serviceDefinition() reports paths and streaming types", () => {
 test("names that the proto files do not define are not found", () => {
   assert.equal(findDefinition("cronos_db.Nothing"), null);
   assert.throws(
-    () => messageDefinition("Nothing"),
+    () => messageCodecByName("Nothing"),
     (error) => isCronosError(error, "INTERNAL"),
   );
   assert.throws(

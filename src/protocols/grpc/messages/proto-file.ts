@@ -76,7 +76,7 @@ export function serviceByFullName(fullName: string): RpcService {
 }
 
 /** Returns the codec of a message type such as "Event". */
-export function messageDefinition(name: string): MessageCodec {
+export function messageCodecByName(name: string): MessageCodec {
   return codecOf(`${packageName}.${name}`);
 }
 

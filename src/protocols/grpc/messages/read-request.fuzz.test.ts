@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { isCronosError } from "../../../base/errors.ts";
 import type { EventMessage } from "./messages.ts";
-import { messageDefinition } from "./proto-file.ts";
+import { messageCodecByName } from "./proto-file.ts";
 import { readAckRequest, readPublishRequest, readRequestId } from "./read-request.ts";
 
 const event = fc.record({
@@ -13,8 +13,8 @@ const event = fc.record({
 });
 
 test("readPublishRequest finds the event's bytes and allow_duplicate", () => {
-  const codec = messageDefinition("PublishRequest");
-  const eventCodec = messageDefinition("Event");
+  const codec = messageCodecByName("PublishRequest");
+  const eventCodec = messageCodecByName("Event");
   fc.assert(
     fc.property(event, fc.boolean(), (message, allow) => {
       const parts = readPublishRequest(codec.serialize({ event: message, allow_duplicate: allow }));
@@ -27,18 +27,18 @@ test("readPublishRequest finds the event's bytes and allow_duplicate", () => {
 });
 
 test("readPublishRequest merges an event that comes in two parts", () => {
-  const codec = messageDefinition("PublishRequest");
+  const codec = messageCodecByName("PublishRequest");
   const parts = Buffer.concat([
     codec.serialize({ event: { message_id: "a" } }),
     codec.serialize({ event: { topic: "t" } }),
   ]);
   const merged = Buffer.from(readPublishRequest(parts).event);
-  const read = messageDefinition("Event").deserialize(merged) as EventMessage;
+  const read = messageCodecByName("Event").deserialize(merged) as EventMessage;
   assert.deepEqual([read.message_id, read.topic], ["a", "t"]);
 });
 
 test("readRequestId reads what protobuf writes, 0 when it is absent", () => {
-  const codec = messageDefinition("PublishStreamRequest");
+  const codec = messageCodecByName("PublishStreamRequest");
   fc.assert(
     fc.property(fc.array(event), fc.maxSafeInteger(), (events, requestId) => {
       assert.equal(readRequestId(codec.serialize({ events, request_id: requestId })), requestId);
@@ -48,7 +48,7 @@ test("readRequestId reads what protobuf writes, 0 when it is absent", () => {
 });
 
 test("readAckRequest reads what protobuf writes", () => {
-  const codec = messageDefinition("AckRequest");
+  const codec = messageCodecByName("AckRequest");
   const ms = fc.option(fc.maxSafeNat(), { nil: undefined });
   const record = fc.record({
     deliveryId: fc.string(),

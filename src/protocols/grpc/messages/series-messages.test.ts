@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
-import { messageDefinition } from "./proto-file.ts";
+import { messageCodecByName } from "./proto-file.ts";
 import {
   queryEventMessage,
   queryEventFromMessage,
@@ -18,7 +18,7 @@ import type {
 
 /** Returns the message after encoding and decoding it. */
 function sent<Message>(name: string, message: object): Message {
-  const { serialize, deserialize } = messageDefinition(name);
+  const { serialize, deserialize } = messageCodecByName(name);
   return deserialize(serialize(message)) as Message;
 }
 

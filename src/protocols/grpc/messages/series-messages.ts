@@ -11,7 +11,7 @@ import type {
   SeriesSourceQuery,
 } from "../../../engine/series/statements/series-api.ts";
 import type { ColumnType } from "../../../influxql/column-type.ts";
-import { decodeData, encodeData, isList } from "./data-values.ts";
+import { decodeDataValue, encodeDataValue, isList } from "./data-values.ts";
 import type { DataValue } from "./data-values.ts";
 import type { DataValueMessage } from "./messages.ts";
 import type {
@@ -28,7 +28,9 @@ export function queryMessage({
   database,
   policy,
 }: SeriesSourceQuery): QuerySeriesRequest {
-  const entries = Object.entries(params).map(([name, value]) => [name, encodeData(value)] as const);
+  const entries = Object.entries(params).map(
+    ([name, value]) => [name, encodeDataValue(value)] as const,
+  );
   return { database, policy, text, parameters: Object.fromEntries(entries) };
 }
 
@@ -36,7 +38,7 @@ export function queryMessage({
 export function queryFromMessage(message: QuerySeriesRequest): SeriesSourceQuery {
   const { database, policy, text, parameters } = message;
   const entries = Object.entries(parameters).map(([name, value]) => {
-    return [name, parameterOf(name, decodeData(value))] as const;
+    return [name, parameterOf(name, decodeDataValue(value))] as const;
   });
   return { database, policy, text, params: Object.fromEntries(entries) };
 }
@@ -100,7 +102,7 @@ function rowsMessage({ name, tags, columns, types, rows, isPartial }: ResultSeri
     tags: tags.flat(),
     columns,
     types,
-    rows: rows.map((row) => ({ values: row.map((cell) => encodeData(cell ?? undefined)) })),
+    rows: rows.map((row) => ({ values: row.map((cell) => encodeDataValue(cell ?? undefined)) })),
     is_partial: isPartial,
   };
 }
@@ -126,7 +128,7 @@ function columnType(name: string): ColumnType {
 const columnTypes = ["time", "float", "integer", "unsigned", "string", "boolean", "tag"] as const;
 
 function cellOf(message: DataValueMessage): ResultCell {
-  const value = decodeData(message);
+  const value = decodeDataValue(message);
   if (value === undefined) return null;
   if (typeof value !== "object") return value;
   if (isList(value)) return value.map(String);

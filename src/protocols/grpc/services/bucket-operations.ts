@@ -10,7 +10,7 @@ import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 
 /** Returns a client's BSON document as a Buffer. Throws INVALID_ARGUMENT if it is malformed. */
-export function checkedBsonArguments(given: Uint8Array | string): Buffer {
+export function validateBsonArguments(given: Uint8Array | string): Buffer {
   const bytes = bytesOf(given);
   const document = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   checkDocument(document);

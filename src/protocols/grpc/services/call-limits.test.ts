@@ -3,22 +3,22 @@ import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { openLimitsTestEngine } from "../../../../test/support/limited-engine.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
-import { admitRequest, CallLimits } from "./call-limits.ts";
+import { admitRequest, CallLimiter } from "./call-limits.ts";
 
-test("CallLimits counts each request once, and the connection until the call ends", async (t) => {
+test("CallLimiter counts each request once, and the connection until the call ends", async (t) => {
   const { engine } = await openLimitsTestEngine();
   t.after(() => engine.close());
   const { limits, users } = engine;
   const rpcs = ["Ack", "Publish", "Transact"];
-  const needed = () => rpcs.map((rpc) => CallLimits.isNeeded(limits, rpc));
+  const needed = () => rpcs.map((rpc) => CallLimiter.isNeeded(limits, rpc));
   assert.deepEqual(needed(), [false, false, true]);
   const many = { requestsPerSecond: 99, eventsPerSecond: 99, connections: 99 };
   await limits.set({ kind: "users", name: "default" }, many);
   assert.deepEqual(needed(), [false, true, true]);
   const used = () => limits.list().map((each) => each.used);
-  const open = (method: string, metadata = new Metadata()): CallLimits => {
+  const open = (method: string, metadata = new Metadata()): CallLimiter => {
     const whose = { account: () => users.default, namespaceOf: () => "global" };
-    return new CallLimits(limits, metadata, { ...whose, method, remoteAddress: "a:1" });
+    return new CallLimiter(limits, metadata, { ...whose, method, remoteAddress: "a:1" });
   };
 
   const subscription = open("Subscribe");

@@ -16,10 +16,10 @@ const selfAdmittingRpcs = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Seri
 
 /** The wire size of each decoded request. */
 const sizes = new WeakMap<object, number>();
-const byMetadata = new WeakMap<Metadata, CallLimits>();
+const byMetadata = new WeakMap<Metadata, CallLimiter>();
 
 /** Wraps a service's decoders so that they record request sizes while limits are enabled. */
-export function withRequestSizes(
+export function withRequestSizeTracking(
   service: ServiceDefinition,
   limits?: LimitEnforcer,
 ): ServiceDefinition {
@@ -52,7 +52,7 @@ export interface AdmissionDetails {
   readonly batch?: object | undefined;
 }
 
-export class CallLimits {
+export class CallLimiter {
   readonly #limits: LimitEnforcer;
   readonly #call: LimitedCall;
   #slot: CountedConnection | undefined;

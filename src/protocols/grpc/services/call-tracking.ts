@@ -23,8 +23,8 @@ import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { abortIfPermissionsLost } from "../../clients.ts";
-import type { Client, Clients, ConsumedTopic } from "../../clients.ts";
-import { CallLimits } from "./call-limits.ts";
+import type { Client, ClientRegistry, ConsumedTopic } from "../../clients.ts";
+import { CallLimiter } from "./call-limits.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { namespaceFromMetadata } from "./namespace-handlers.ts";
 import { isWriteRequest } from "./request-writes.ts";
@@ -42,7 +42,7 @@ export interface CallObservation {
 
 export interface CallTrackingOptions {
   readonly clock: Clock;
-  readonly clients: Clients;
+  readonly clients: ClientRegistry;
   /** The users and their permissions. If omitted, every client has all permissions. */
   readonly users?: Users | undefined;
   /** The rate limits and quotas. If omitted, nothing is limited. */
@@ -96,7 +96,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   readonly #startedAt: number;
   #calledWith: Metadata | undefined;
   #handler: Listener | undefined;
-  #limits: CallLimits | undefined;
+  #limits: CallLimiter | undefined;
   /** The first decoded request, which holds the call's parameters. */
   #request: object | undefined;
   /** The latest decoded request. In Transact, each request is a different operation. */
@@ -258,11 +258,11 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     this.#afterPause(() => handler.onReceiveMessage(message));
   }
 
-  #limitsFor(metadata: Metadata): CallLimits | undefined {
+  #limitsFor(metadata: Metadata): CallLimiter | undefined {
     const { limits, users } = this.#options;
     const method = this.#method;
     if (limits === undefined || users === undefined || this.#isAboutServer) return undefined;
-    if (!CallLimits.isNeeded(limits, method)) return undefined;
+    if (!CallLimiter.isNeeded(limits, method)) return undefined;
     const account = () => accountForHeader(users, this.#authorization);
     const namespaceOf = (request: object): string | undefined => {
       if (!this.#isAboutData) return this.#namespace;
@@ -271,7 +271,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
       return named === "" ? homeNamespace(users.find(this.userName)?.access) : named;
     };
     const { remoteAddress } = this;
-    return new CallLimits(limits, metadata, { method, remoteAddress, account, namespaceOf });
+    return new CallLimiter(limits, metadata, { method, remoteAddress, account, namespaceOf });
   }
 
   /** Continues once the password of the call has been checked. */

@@ -39,7 +39,7 @@ import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { scanRangeForSelector } from "../../../models/zmap/scan.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { checkedBsonArguments } from "./bucket-operations.ts";
+import { validateBsonArguments } from "./bucket-operations.ts";
 
 /** The maximum number of keys in one keys.scan response. */
 const SCAN_KEYS_MAX = 1000;
@@ -156,7 +156,7 @@ const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => 
     authorizeOperation({ ...caller, bucket: String(values[0] ?? "") }, operation);
     const given = new DataArguments(name, values);
     const bucket = given.text(0);
-    const args = checkedBsonArguments(given.bytes(1));
+    const args = validateBsonArguments(given.bytes(1));
     return caller.database.documentsIn(caller.namespace).call({ bucket, operation: call, args });
   };
   return [name, { operation, run }];
@@ -178,7 +178,7 @@ export function findOperation(name: string): DataOperation {
 }
 
 /** Returns the full name of a request's namespace, which defaults to the caller's home. */
-export function requestNamespace(
+export function namespaceOfRequest(
   { namespace }: { readonly namespace: string },
   account: Account | undefined,
 ): string {

@@ -12,8 +12,8 @@ import { orderedMapOperations } from "../../../engine/operations/key-operations.
 import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
-import { findOperation, requestNamespace } from "./data-operations.ts";
-import { decodeData, encodeData } from "../messages/data-values.ts";
+import { findOperation, namespaceOfRequest } from "./data-operations.ts";
+import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import { directOperationPattern } from "../messages/direct-calls.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -39,16 +39,16 @@ export function dataServiceHandlers(
     return (call: DataCall, callback: sendUnaryData<DataValueMessage>) => {
       const serve = unaryHandler(async (request: DataRequest) => {
         check?.(request.operation);
-        const values = request.arguments.map((each) => decodeData(each));
+        const values = request.arguments.map((each) => decodeDataValue(each));
         const operation = findOperation(request.operation);
         const account = authenticateCaller(engine, call);
-        const namespace = requestNamespace(request, account);
+        const namespace = namespaceOfRequest(request, account);
         const mayBlock = operation.operation.rule.categories.includes("blocking");
         const blocking = mayBlock ? blockingCall(call, live) : undefined;
         const itemsMax = engine.commandItemsMax;
         const caller = { database: data, account, namespace, itemsMax, signal: blocking?.signal };
         try {
-          return encodeData((await operation.run(caller, values)) as DataValue);
+          return encodeDataValue((await operation.run(caller, values)) as DataValue);
         } finally {
           blocking?.end();
         }
@@ -81,7 +81,7 @@ function watchHandler(
     let namespace: string;
     try {
       const account = authenticateCaller(engine, call);
-      namespace = requestNamespace(call.request, account);
+      namespace = namespaceOfRequest(call.request, account);
       authorizeOperation({ account, namespace }, orderedMapOperations.watch, [key]);
       // Comparing with a known value reveals the value, so it requires read permission.
       if (known !== null)

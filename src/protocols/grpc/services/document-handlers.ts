@@ -8,11 +8,11 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
-import { decodeData } from "../messages/data-values.ts";
+import { decodeDataValue } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
-import { checkedBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
+import { validateBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
-import { requestNamespace } from "./data-operations.ts";
+import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LongLivedCalls } from "./long-lived-calls.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
@@ -42,9 +42,9 @@ async function* documentParts(
   operation: BucketCursorCall["operation"],
 ): AsyncGenerator<object, undefined> {
   const account = authenticateCaller(engine, call);
-  const namespace = requestNamespace(call.request, account);
+  const namespace = namespaceOfRequest(call.request, account);
   const args = argumentsOf(call, operation);
-  const asked = { operation, bucket: args.text(0), args: checkedBsonArguments(args.bytes(1)) };
+  const asked = { operation, bucket: args.text(0), args: validateBsonArguments(args.bytes(1)) };
   authorizeBucketQuery({ account, namespace }, asked);
   const batches = engine.data.documentsIn(namespace).read(asked);
   try {
@@ -65,7 +65,7 @@ async function* changeParts(
   stop: AbortSignal,
 ): AsyncGenerator<object, undefined> {
   const account = authenticateCaller(engine, call);
-  const namespace = requestNamespace(call.request, account);
+  const namespace = namespaceOfRequest(call.request, account);
   const args = argumentsOf(call, "watch");
   const bucket = args.text(0);
   authorizeOperation({ account, namespace, bucket }, documentOperations.watch);
@@ -88,6 +88,6 @@ async function* changeParts(
 }
 
 function argumentsOf(call: StreamCall, operation: string): DataArguments {
-  const values = call.request.arguments.map((each) => decodeData(each));
+  const values = call.request.arguments.map((each) => decodeDataValue(each));
   return new DataArguments(`bucket.${operation}`, values);
 }

@@ -12,10 +12,10 @@ import {
 } from "../../../engine/parts/shard-locations.ts";
 import type { ShardLookupTarget } from "../../../engine/parts/shard-locations.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
-import { decodeData, encodeData } from "../messages/data-values.ts";
+import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
-import { requestNamespace } from "./data-operations.ts";
+import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { unaryHandler } from "./unary.ts";
@@ -34,8 +34,8 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
       const wanted = args.map((each) => allowed(each, account));
       // Disable direct routing, because its extra connections would count against connection
       // limits.
-      if (engine.limits?.isOn === true) return encodeData(undefined);
-      return encodeData(engine.shards?.locator?.locate(wanted) as DataValue);
+      if (engine.limits?.isOn === true) return encodeDataValue(undefined);
+      return encodeDataValue(engine.shards?.locator?.locate(wanted) as DataValue);
     });
     serve(call, callback);
   };
@@ -45,10 +45,13 @@ function allowed(
   { list }: DataValueMessage,
   account: Account | undefined,
 ): ShardLookupTarget | undefined {
-  const given = new DataArguments("Locate", list?.values.map((each) => decodeData(each)) ?? []);
+  const given = new DataArguments(
+    "Locate",
+    list?.values.map((each) => decodeDataValue(each)) ?? [],
+  );
   const kind = given.word(0, shardLookupTargetKinds);
   const name = given.text(2);
-  const namespace = requestNamespace({ namespace: given.text(1) }, account);
+  const namespace = namespaceOfRequest({ namespace: given.text(1) }, account);
   const access = account?.access;
   if (access?.isUnrestricted === false) {
     const use = { key: toBinaryString(name), reads: false, writes: false };

@@ -18,7 +18,9 @@ export function replayHandler(
     streamResponses(call, live, (stop) => ({
       // Open the replay inside the send loop, so that an invalid request becomes the call's status.
       [Symbol.asyncIterator]() {
-        const replay = events.replayEncoded(replayOptions(call.request))[Symbol.asyncIterator]();
+        const replay = events
+          .replayEncoded(replayOptionsFromRequest(call.request))
+          [Symbol.asyncIterator]();
         // End the iterator as soon as the client cancels: in a paced replay the next event may be
         // hours away.
         stop.addEventListener("abort", () => void replay.return?.());
@@ -28,7 +30,7 @@ export function replayHandler(
 }
 
 /** Converts a ReplayRequest to the engine's options. */
-export function replayOptions(request: ReplayRequest): ReplayOptions {
+export function replayOptionsFromRequest(request: ReplayRequest): ReplayOptions {
   const partition = request.partition_id ?? -1;
   return {
     topic: request.topic,

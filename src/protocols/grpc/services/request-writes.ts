@@ -8,7 +8,7 @@ import type { DataRequest } from "../messages/messages.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 import { queryFromMessage } from "../messages/series-messages.ts";
 import type { QuerySeriesRequest } from "../messages/series-types.ts";
-import { checkedBsonArguments } from "./bucket-operations.ts";
+import { validateBsonArguments } from "./bucket-operations.ts";
 
 export function isWriteRequest(rpc: string, request: unknown): boolean {
   const operation = operationOfRpc(rpc, request);
@@ -18,7 +18,7 @@ export function isWriteRequest(rpc: string, request: unknown): boolean {
       return isWritingQuery(text, params);
     }
     if (operation !== documentOperations.aggregate) return operation.writes([]);
-    const args = checkedBsonArguments((request as DataRequest).arguments[1]?.bytes ?? "");
+    const args = validateBsonArguments((request as DataRequest).arguments[1]?.bytes ?? "");
     return isWritingCall({ operation: "aggregate", args });
   } catch {
     // Treat a malformed request as a read. The rpc's handler reports the error later.

@@ -13,10 +13,10 @@ import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/me
  * The estimated size of a schedule's other fields, such as its cron expression, time zone and
  * times.
  */
-const SCHEDULE_BYTES = 400;
+const SCHEDULE_OVERHEAD_BYTES = 400;
 
 /** Returns the requested page of `schedules`. */
-export function schedulePage(
+export function paginateSchedules(
   schedules: readonly Schedule[],
   { limit, page_token: token }: ListSchedulesRequest,
 ): ListSchedulesResponse {
@@ -55,5 +55,5 @@ function sortKeyFromToken(token: string): string {
 }
 
 function scheduleBytes(schedule: Schedule): number {
-  return eventResponseBytes({ ...schedule, id: schedule.name }) + SCHEDULE_BYTES;
+  return eventResponseBytes({ ...schedule, id: schedule.name }) + SCHEDULE_OVERHEAD_BYTES;
 }

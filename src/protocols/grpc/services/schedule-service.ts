@@ -15,7 +15,7 @@ import type {
   RunScheduleRequest,
   RunScheduleResponse,
 } from "../messages/messages.ts";
-import { schedulePage } from "./schedule-pages.ts";
+import { paginateSchedules } from "./schedule-pages.ts";
 import { unaryHandler } from "./unary.ts";
 
 export function scheduleServiceHandlers(events: EventsApi): UntypedServiceImplementation {
@@ -25,7 +25,7 @@ export function scheduleServiceHandlers(events: EventsApi): UntypedServiceImplem
     ),
     ListSchedules: unaryHandler(async (request: ListSchedulesRequest) => {
       const schedules = await events.listSchedules(fieldIfSet("topic", request.topic).topic);
-      return schedulePage(schedules, request);
+      return paginateSchedules(schedules, request);
     }),
     PauseSchedule: unaryHandler(async (request: PauseScheduleRequest) => {
       const { topic, name, resume } = request;

@@ -37,7 +37,7 @@ type WriteCall = ServerUnaryCall<WriteSeriesRequest, WriteSeriesResponse>;
 type QueryCall = ServerWritableStream<QuerySeriesRequest, object>;
 type StreamCall = ServerWritableStream<StreamSeriesRequest, object>;
 
-interface SeriesParts extends SeriesServices {
+interface SeriesDependencies extends SeriesServices {
   readonly access: SeriesAccess;
   readonly limits: GrpcEngine["limits"];
 }
@@ -51,7 +51,13 @@ export function seriesHandlers(
   if (writes === undefined || queries === undefined) return {};
   if (seriesWork === undefined || access === undefined) return {};
   const { limits } = engine;
-  const parts: SeriesParts = { writes, queries, streams: seriesWork.streams, access, limits };
+  const parts: SeriesDependencies = {
+    writes,
+    queries,
+    streams: seriesWork.streams,
+    access,
+    limits,
+  };
   return {
     WriteSeries: (call: WriteCall, callback: sendUnaryData<WriteSeriesResponse>) => {
       unaryHandler((request: WriteSeriesRequest) => write(parts, call, request))(call, callback);
@@ -86,14 +92,14 @@ export async function authenticateSeriesCall(
 /**
  * Authenticates the call and applies its limits. Rejects with UNAUTHENTICATED or LIMIT_EXCEEDED.
  */
-async function callerOf({ access }: SeriesParts, call: AnyCall): Promise<SeriesCaller> {
+async function callerOf({ access }: SeriesDependencies, call: AnyCall): Promise<SeriesCaller> {
   const sender = await authenticateSeriesCall(access, call);
   if (sender !== "nobody") admitRequest(call.metadata, call.request, { sender });
   return sender;
 }
 
 async function write(
-  parts: SeriesParts,
+  parts: SeriesDependencies,
   call: AnyCall,
   request: WriteSeriesRequest,
 ): Promise<WriteSeriesResponse> {
@@ -106,7 +112,7 @@ async function write(
 }
 
 async function* queryParts(
-  parts: SeriesParts,
+  parts: SeriesDependencies,
   call: QueryCall,
   signal: AbortSignal,
 ): AsyncGenerator<object, undefined> {
@@ -129,7 +135,7 @@ async function* queryParts(
 }
 
 async function* streamParts(
-  parts: SeriesParts,
+  parts: SeriesDependencies,
   call: StreamCall,
   signal: AbortSignal,
 ): AsyncGenerator<object, undefined> {

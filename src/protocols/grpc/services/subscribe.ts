@@ -52,7 +52,7 @@ export function subscribeHandler(
 }
 
 /** Converts a SubscribeRequest to the engine's options. */
-export function subscribeOptions(request: SubscribeRequest): EncodedSubscribeOptions {
+export function subscribeOptionsFromRequest(request: SubscribeRequest): EncodedSubscribeOptions {
   return {
     topic: request.topic,
     from: startPosition(request.start_offset),
@@ -159,7 +159,10 @@ class CallSubscriber implements EncodedSubscriber {
       return;
     }
     try {
-      const subscription = await events.subscribeEncoded(subscribeOptions(request), this);
+      const subscription = await events.subscribeEncoded(
+        subscribeOptionsFromRequest(request),
+        this,
+      );
       if (this.#closed) await subscription.close(undefined, this.#heldIds);
       else this.#opened(subscription);
     } catch (thrown) {

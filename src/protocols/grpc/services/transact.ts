@@ -22,8 +22,8 @@ import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkToken } from "../../../models/commits/commit-tokens.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { admitRequest, countPublishedEvents } from "./call-limits.ts";
-import { findOperation, requestNamespace } from "./data-operations.ts";
-import { decodeData, encodeData } from "../messages/data-values.ts";
+import { findOperation, namespaceOfRequest } from "./data-operations.ts";
+import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -103,10 +103,10 @@ async function respondTo(engine: GrpcEngine, step: Step): Promise<DataValueMessa
   try {
     const account = authenticateCaller(engine, step.call);
     admit(step);
-    return encodeData({ value: (await run(engine, step, account)) ?? undefined });
+    return encodeDataValue({ value: (await run(engine, step, account)) ?? undefined });
   } catch (thrown) {
     const { code, message } = toCronosError(thrown);
-    return encodeData({ code, message });
+    return encodeDataValue({ code, message });
   }
 }
 
@@ -136,9 +136,9 @@ async function run(
   { call, conversation, cursors, request, topicOfDelivery }: Step,
   account: Account | undefined,
 ): Promise<DataValue | void> {
-  const values = request.arguments.map((each) => decodeData(each));
+  const values = request.arguments.map((each) => decodeDataValue(each));
   const args = new DataArguments(request.operation, values);
-  const namespace = requestNamespace(request, account);
+  const namespace = namespaceOfRequest(request, account);
   switch (request.operation) {
     case "begin":
       if (values.length > 0) args.word(0, ["exclusive"]);

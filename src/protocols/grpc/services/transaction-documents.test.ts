@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { encodeObject } from "../../../../test/support/documents-fixture.ts";
-import { encodeData, decodeData } from "../messages/data-values.ts";
+import { encodeDataValue, decodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataValueMessage } from "../messages/messages.ts";
 
@@ -33,9 +33,11 @@ test("a cursor is invalid for another bucket, or after the transaction", async (
   t.after(() => stream.end());
   const answers = stream[Symbol.asyncIterator]();
   const ask = async (operation: string, ...args: DataValue[]): Promise<string> => {
-    stream.write({ operation, arguments: args.map(encodeData) });
+    stream.write({ operation, arguments: args.map(encodeDataValue) });
     const { value } = await answers.next();
-    const answer = decodeData(value as DataValueMessage) as Readonly<Record<string, DataValue>>;
+    const answer = decodeDataValue(value as DataValueMessage) as Readonly<
+      Record<string, DataValue>
+    >;
     return String(answer["code"] ?? "done");
   };
   assert.equal(await ask("begin"), "done");

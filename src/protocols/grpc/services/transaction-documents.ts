@@ -15,7 +15,7 @@ import type { DocumentBatch } from "../../../engine/documents/library/document-s
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { checkedBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
+import { validateBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
 
 /** The maximum number of open cursors per transaction. */
 const CURSORS_MAX = 100;
@@ -71,7 +71,7 @@ export class TransactionCursors {
     { account, namespace, args }: TransactionRequest,
     operation: "find" | "aggregate",
   ): Promise<DataValue> {
-    const call = { operation, bucket: args.text(0), args: checkedBsonArguments(args.bytes(1)) };
+    const call = { operation, bucket: args.text(0), args: validateBsonArguments(args.bytes(1)) };
     authorizeBucketQuery({ account, namespace }, call);
     if (this.#open.size >= CURSORS_MAX) {
       const text = `Transaction has ${CURSORS_MAX} cursors open: exhaust or close one first`;

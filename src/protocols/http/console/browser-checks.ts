@@ -12,7 +12,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../../base/errors.ts";
-import { abbreviate } from "../../../base/invalid-argument.ts";
+import { abbreviateValue } from "../../../base/invalid-argument.ts";
 import { accountForHeader } from "../../../engine/auth/request-auth.ts";
 import { encodeLoginHeader } from "../../../engine/auth/login-header.ts";
 import type { LoginSession } from "../../../engine/auth/logins.ts";
@@ -24,7 +24,7 @@ import type { LeaderRoute } from "../../leader-route.ts";
 import { isOriginAllowed, crossSiteError } from "../cross-origin.ts";
 import { matchesRequestHost, isFromConsole, requestSiteOf } from "./page-site.ts";
 import type { RequestSite } from "./page-site.ts";
-import { sessionCookies } from "./session-cookie.ts";
+import { parseSessionCookies } from "./session-cookie.ts";
 import type { WebSettings } from "./web-settings.ts";
 
 /** The interval at which an open stream checks that its session is still valid. */
@@ -51,7 +51,7 @@ export interface BrowserContext {
   readonly isStranger: boolean;
 }
 
-export interface BrowserCheckParts {
+export interface BrowserCheckDependencies {
   readonly web: WebSettings | undefined;
   readonly users: Users | undefined;
   readonly series: Pick<SeriesAccess, "isProtected"> | undefined;
@@ -72,7 +72,10 @@ export function browserContextOf(request: FastifyRequest): BrowserContext | unde
   return contexts.get(request);
 }
 
-export function checkBrowserRequests(server: FastifyInstance, parts: BrowserCheckParts): void {
+export function checkBrowserRequests(
+  server: FastifyInstance,
+  parts: BrowserCheckDependencies,
+): void {
   server.addHook("onRequest", (request, reply, done) => {
     const { headers } = request;
     reply.header("x-content-type-options", "nosniff");
@@ -92,7 +95,7 @@ interface IncomingRequest {
   readonly isSeries: boolean;
 }
 
-async function receive(arrival: IncomingRequest, parts: BrowserCheckParts): Promise<void> {
+async function receive(arrival: IncomingRequest, parts: BrowserCheckDependencies): Promise<void> {
   const { request, reply, isSeries } = arrival;
   const { headers } = request;
   const found = await findLogin(headers, parts);
@@ -137,7 +140,7 @@ function siteOfSession(
 function whyReadOnly(
   { method, headers }: FastifyRequest,
   site: RequestSite,
-  { web }: BrowserCheckParts,
+  { web }: BrowserCheckDependencies,
 ): string | undefined {
   if (isConsoleReadOnly(headers, web)) {
     return "Web pages may only read: the server runs with --console read-only";
@@ -157,12 +160,12 @@ export function isConsoleReadOnly(
 
 async function findLogin(
   headers: IncomingHttpHeaders,
-  { users, leader, clock }: BrowserCheckParts,
+  { users, leader, clock }: BrowserCheckDependencies,
 ): Promise<LoginSession | undefined> {
   // Authorization takes precedence over the cookie, except for the console, where the header may
   // hold credentials that the browser cached or that are meant for a proxy.
   if (headers.authorization !== undefined && !isFromConsole(headers)) return undefined;
-  const cookies = sessionCookies(headers.cookie);
+  const cookies = parseSessionCookies(headers.cookie);
   if (users === undefined || cookies.length === 0) return undefined;
   for (let waits = 0; ; waits++) {
     for (const { token } of cookies) {
@@ -182,7 +185,7 @@ async function findLogin(
 function abortWhenSessionEnds(
   { token }: LoginSession,
   { raw }: FastifyReply,
-  { users, clock }: BrowserCheckParts,
+  { users, clock }: BrowserCheckDependencies,
 ): void {
   const look = (): void => {
     const isOver = raw.headersSent && users?.logins.find(token) === undefined;
@@ -193,7 +196,7 @@ function abortWhenSessionEnds(
   raw.once("close", () => timer.cancel());
 }
 
-function isProtected({ users, series }: BrowserCheckParts, isSeries: boolean): boolean {
+function isProtected({ users, series }: BrowserCheckDependencies, isSeries: boolean): boolean {
   if (isSeries) return series?.isProtected === true;
   return users !== undefined && accountForHeader(users, undefined) === undefined;
 }
@@ -212,7 +215,7 @@ function isOwnHost(host: string | undefined, web: WebSettings | undefined): bool
 function hostError(host: string | undefined): CronosError {
   return new CronosError(
     "PERMISSION_DENIED",
-    `Host ${abbreviate(host)} is not a name of this server, which has no password: ` +
+    `Host ${abbreviateValue(host)} is not a name of this server, which has no password: ` +
       "use localhost, add the name to --http-hosts, or set a password",
     { details: { host } },
   );

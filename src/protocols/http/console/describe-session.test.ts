@@ -4,9 +4,9 @@ import { BrowserPage } from "../../../../test/support/browser.ts";
 import { startInProcessServer } from "../../../../test/support/in-process-server.ts";
 import { routes } from "../routes.ts";
 import type { ValueOf } from "../schema.ts";
-import type { Session } from "./describe-session.ts";
+import type { SessionSchema } from "./describe-session.ts";
 
-type Described = ValueOf<typeof Session>;
+type Described = ValueOf<typeof SessionSchema>;
 
 test("a session reports its user, namespaces and time-series privileges", async (t) => {
   const { http } = await startInProcessServer(t);

@@ -17,7 +17,7 @@ import type { SeriesAccessLevel } from "./route-requirements.ts";
 const NAMESPACES_MAX = 200;
 const NAMESPACES_SCANNED_MAX = 10_000;
 
-export const Session = object(
+export const SessionSchema = object(
   {
     user: optional(string({ description: "Absent if a login is required" })),
     isProtected: boolean({ description: "False: no password is needed" }),
@@ -58,7 +58,7 @@ export async function describeSession(
   { account: own, namespace = homeNamespace(own?.access), expiresAt, isReadOnly }: SessionUser,
   backend: HttpBackend,
   routes: readonly Route[],
-): Promise<ValueOf<typeof Session>> {
+): Promise<ValueOf<typeof SessionSchema>> {
   const { users, clock, node = "" } = backend;
   const account = own && isReadOnly ? readOnlyAccount(own) : own;
   const commands = (account && (await backend.commands?.())?.allowed(account, namespace)) ?? [];

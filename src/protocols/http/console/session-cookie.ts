@@ -21,7 +21,7 @@ export interface SessionCookie {
 }
 
 /** Returns the session cookies in a Cookie header, newest first. */
-export function sessionCookies(header: string | undefined): readonly SessionCookie[] {
+export function parseSessionCookies(header: string | undefined): readonly SessionCookie[] {
   if (header === undefined) return [];
   const found = header.matchAll(/(?:^|;) *(cronosdb-[0-9a-f]{8})=([\w.-]+) *(?=;|$)/g);
   const cookies = Array.from(found, ([, name = "", token = ""]) => ({ name, token }));
@@ -34,7 +34,7 @@ export function cookieName(host: string): string {
 }
 
 /** Returns the value of the Set-Cookie header. If `seconds` is 0, the header deletes the cookie. */
-export function cookieHeader(
+export function formatSetCookie(
   { name, token }: SessionCookie,
   { seconds, isSecure }: { readonly seconds: number; readonly isSecure: boolean },
 ): string {

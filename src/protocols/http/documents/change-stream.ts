@@ -17,7 +17,7 @@ import { printExtendedJson } from "../../../bson/extended-json.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
-import { httpError } from "../http-errors.ts";
+import { toHttpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
 import { ndjsonContentType } from "./document-stream.ts";
 import type { DocumentFormat } from "./document-stream.ts";
@@ -59,7 +59,7 @@ async function* texts(
     const isClosing = isOver() && isCronosError(error, "CLOSED");
     if (!isClosing) failure = error;
   }
-  const last = failure === undefined ? {} : httpError(failure).body;
+  const last = failure === undefined ? {} : toHttpError(failure).body;
   if (!isNdjson) yield `event: end\ndata: ${JSON.stringify(last)}\n\n`;
   else if (failure !== undefined) yield `${JSON.stringify(last)}\n`;
 }

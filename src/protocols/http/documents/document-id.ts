@@ -22,7 +22,7 @@ const numberPattern = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
  * Returns the _id and, for an ObjectId, the string to fall back to. Throws INVALID_ARGUMENT if
  * `text` starts like JSON but is malformed.
  */
-export function idsInPath(text: string): readonly [BsonValue, string?] {
+export function parseIdCandidates(text: string): readonly [BsonValue, string?] {
   if (objectIdPattern.test(text)) return [new ObjectId(text.toLowerCase()), text];
   if (/^["{[]/.test(text)) return [parseExtendedJson(text, { what: "path.id" })];
   // JSON numbers have no leading zeros, so 007 is a string.

@@ -10,10 +10,10 @@ export function extendedJsonSchema<Body = Buffer>(json: JsonSchema): Schema<Body
   return { json, checked: {} };
 }
 
-export const bucketName = string({ description: "Name of the bucket", minLength: 1 });
-export const bucketParams = object({ bucket: bucketName });
+export const bucketNameSchema = string({ description: "Name of the bucket", minLength: 1 });
+export const bucketParams = object({ bucket: bucketNameSchema });
 export const documentParams = object({
-  bucket: bucketName,
+  bucket: bucketNameSchema,
   id: string({
     description:
       "The _id: 24 hexadecimal digits are an ObjectId, digits a number, and other text a string. " +
@@ -28,7 +28,7 @@ export const documentJsonSchema: JsonSchema = {
   description: "A document, in MongoDB's extended JSON",
   additionalProperties: true,
 };
-export const Document: Schema<object> = { json: documentJsonSchema };
+export const DocumentSchema: Schema<object> = { json: documentJsonSchema };
 
 export const jsonStyleFields = {
   json: optional(
@@ -131,7 +131,7 @@ export const UpdateResultSchema = object({
   upsertedId: optional({ json: { description: "The _id of a document that was inserted" } }),
 });
 
-export const IndexState = object(
+export const IndexStateSchema = object(
   {
     name: string(),
     key: { json: { type: "object", description: "Fields in their order, 1 or -1 each" } },

@@ -9,7 +9,7 @@ import { Readable } from "node:stream";
 import { printExtendedJson } from "../../../bson/extended-json.ts";
 import type { JsonStyle } from "../../../bson/extended-json.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
-import { httpError } from "../http-errors.ts";
+import { toHttpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
 import { jsonContentType } from "./document-response.ts";
 import type { ScopedDocuments } from "./http-documents.ts";
@@ -94,6 +94,6 @@ async function* lines(
       if (text !== "") yield text;
     }
   } catch (thrown) {
-    yield `${JSON.stringify(httpError(thrown).body)}\n`;
+    yield `${JSON.stringify(toHttpError(thrown).body)}\n`;
   }
 }

@@ -16,7 +16,7 @@ import type { Random } from "../../../ports/random.ts";
 import type { Caller } from "./caller.ts";
 import { PageCursors } from "./page-cursors.ts";
 
-export interface HttpDocumentsParts {
+export interface HttpDocumentsDependencies {
   readonly engine: {
     readonly documents: Documents;
     readonly documentBindings?: DocumentBindings;
@@ -29,9 +29,9 @@ export interface HttpDocumentsParts {
 /** The document service and the page cursors that all requests of a server share. */
 export class HttpDocuments {
   readonly cursors: PageCursors;
-  readonly #parts: HttpDocumentsParts;
+  readonly #parts: HttpDocumentsDependencies;
 
-  constructor(parts: HttpDocumentsParts) {
+  constructor(parts: HttpDocumentsDependencies) {
     this.#parts = parts;
     this.cursors = new PageCursors(parts);
   }
@@ -57,7 +57,7 @@ export class HttpDocuments {
   }
 }
 
-export interface ScopedDocumentsParts {
+export interface ScopedDocumentsDependencies {
   readonly documents: Documents;
   readonly clock: Clock;
   readonly context: CallContext;
@@ -72,7 +72,7 @@ export class ScopedDocuments {
   readonly caller: Caller;
   readonly cursors: PageCursors;
 
-  constructor({ documents, context, clock, caller, cursors }: ScopedDocumentsParts) {
+  constructor({ documents, context, clock, caller, cursors }: ScopedDocumentsDependencies) {
     this.documents = documents;
     this.context = context;
     this.clock = clock;
@@ -108,7 +108,7 @@ export class ScopedDocuments {
  * Opens the documents for the request's caller. Throws NOT_FOUND if the server has no document
  * service.
  */
-export function documentsOf(backend: {
+export function openScopedDocuments(backend: {
   readonly documents?: HttpDocuments;
   readonly caller?: Caller;
 }): ScopedDocuments {
@@ -119,7 +119,9 @@ export function documentsOf(backend: {
 }
 
 /** Throws NOT_FOUND if the server does not support bindings to buckets. */
-export function bindingsOf(backend: { readonly documents?: HttpDocuments }): DocumentBindings {
+export function requireDocumentBindings(backend: {
+  readonly documents?: HttpDocuments;
+}): DocumentBindings {
   const bindings = backend.documents?.bindings;
   if (bindings !== undefined) return bindings;
   throw new CronosError("NOT_FOUND", "This server has no bindings to buckets");

@@ -24,7 +24,7 @@ const STEP_DOCUMENTS = 1000;
 const ERRORS_MAX = 1000;
 
 /** The error for one document of a multi-document insert. */
-export interface RefusedDocument {
+export interface DocumentInsertError {
   /** The zero-based position of the document in the request. */
   readonly index: number;
   readonly code: ErrorCode;
@@ -34,7 +34,7 @@ export interface RefusedDocument {
 export interface InsertedDocuments {
   readonly inserted: number;
   readonly failed: number;
-  readonly errors: readonly RefusedDocument[];
+  readonly errors: readonly DocumentInsertError[];
 }
 
 /** Inserts a body that is a single document and returns its _id. Throws if the insert fails. */
@@ -133,7 +133,7 @@ class BatchInserter {
   onInserted: ((index: number, id: BsonValue) => void) | undefined;
   readonly #scope: ScopedDocuments;
   readonly #bucket: string;
-  readonly #errors: RefusedDocument[] = [];
+  readonly #errors: DocumentInsertError[] = [];
   #documents: Buffer[] = [];
   /** The position in the request of each document in `#documents`. */
   #indexes: number[] = [];

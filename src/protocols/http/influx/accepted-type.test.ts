@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { acceptedType } from "./accepted-type.ts";
+import { negotiateMediaType } from "./accepted-type.ts";
 
-test("acceptedType() returns the supported type with the highest weight, or JSON", () => {
+test("negotiateMediaType() returns the supported type with the highest weight, or JSON", () => {
   const json = "application/json";
   const csv = "text/csv";
   const msgpack = "application/x-msgpack";
@@ -20,5 +20,6 @@ test("acceptedType() returns the supported type with the highest weight, or JSON
     ["text/csv;q=x", json],
     [";,/,q=", json],
   ] as const;
-  for (const [accept, type] of cases) assert.equal(acceptedType({ headers: { accept } }), type);
+  for (const [accept, type] of cases)
+    assert.equal(negotiateMediaType({ headers: { accept } }), type);
 });

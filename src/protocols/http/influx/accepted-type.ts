@@ -16,7 +16,7 @@ const forms: readonly (readonly [type: string, subtype: string, answer: Response
 ];
 
 /** Returns the media type of the response, which is JSON if the client names no supported type. */
-export function acceptedType({ headers }: Pick<InfluxRequest, "headers">): ResponseMediaType {
+export function negotiateMediaType({ headers }: Pick<InfluxRequest, "headers">): ResponseMediaType {
   return cachedType(String(headers["accept"] ?? ""));
 }
 

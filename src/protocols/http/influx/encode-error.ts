@@ -4,7 +4,7 @@
 import type { ResponseMediaType } from "./accepted-type.ts";
 import { csvError } from "./encode-csv.ts";
 import { msgpackError } from "./encode-msgpack.ts";
-import { goJson } from "./go-json.ts";
+import { stringifyLikeGo } from "./go-json.ts";
 
 export function errorBody(
   text: string,
@@ -13,7 +13,7 @@ export function errorBody(
 ): { readonly type: ResponseMediaType; readonly body: string | Buffer } {
   switch (type) {
     case "application/json":
-      return { type, body: `${goJson({ error: text, detail })}\n` };
+      return { type, body: `${stringifyLikeGo({ error: text, detail })}\n` };
     case "text/csv":
       return { type, body: csvError(text) };
     case "application/x-msgpack":

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { InfluxRequest } from "./influx-route.ts";
-import { boundParameters, epochUnit, formParameters } from "./query-parameters.ts";
+import { parseBoundParameters, parseEpochUnit, readRequestParameters } from "./query-parameters.ts";
 
 function request(type: string, body: string): InfluxRequest {
   return {
@@ -21,13 +21,13 @@ function request(type: string, body: string): InfluxRequest {
   };
 }
 
-test("formParameters() prefers form fields to URL parameters", () => {
-  const form = formParameters(request("application/x-www-form-urlencoded", "q=a+b%21&db=d"));
+test("readRequestParameters() prefers form fields to URL parameters", () => {
+  const form = readRequestParameters(request("application/x-www-form-urlencoded", "q=a+b%21&db=d"));
   assert.deepEqual([form.get("q"), form.get("db"), form.get("epoch")], ["a b!", "d", "s"]);
-  assert.equal(formParameters(request("text/plain", "q=x")).get("q"), undefined);
+  assert.equal(readRequestParameters(request("text/plain", "q=x")).get("q"), undefined);
 });
 
-test("formParameters() reads the query from a file in a multipart form", () => {
+test("readRequestParameters() reads the query from a file in a multipart form", () => {
   const body = [
     "--xyz",
     'Content-Disposition: form-data; name="q"; filename="q.txt"',
@@ -41,27 +41,27 @@ test("formParameters() reads the query from a file in a multipart form", () => {
     "--xyz--",
     "",
   ].join("\r\n");
-  const form = formParameters(request("multipart/form-data; boundary=xyz", body));
+  const form = readRequestParameters(request("multipart/form-data; boundary=xyz", body));
   assert.deepEqual([form.get("q"), form.get("db")], ["SELECT é\r\nFROM m", "d"]);
 });
 
-test("formParameters() reads a file that was saved as UTF-16", () => {
+test("readRequestParameters() reads a file that was saved as UTF-16", () => {
   const head = Buffer.from('--x\r\nContent-Disposition: form-data; name="q"\r\n\r\n');
   const file = Buffer.from("\ufeffSELECT é FROM m", "utf16le");
   const body = Buffer.concat([head, file, Buffer.from("\r\n--x--\r\n")]);
   const asked = { ...request("multipart/form-data; boundary=x", ""), body };
-  assert.equal(formParameters(asked).get("q"), "SELECT é FROM m");
+  assert.equal(readRequestParameters(asked).get("q"), "SELECT é FROM m");
 });
 
-test("boundParameters() takes a JSON object", () => {
-  assert.deepEqual(boundParameters('{"a":1}'), { a: 1 });
-  for (const none of [undefined, "", "null"]) assert.deepEqual(boundParameters(none), {});
-  assert.throws(() => boundParameters("[1]"), /error parsing query parameters: /);
-  assert.throws(() => boundParameters("{"), /error parsing query parameters: /);
+test("parseBoundParameters() takes a JSON object", () => {
+  assert.deepEqual(parseBoundParameters('{"a":1}'), { a: 1 });
+  for (const none of [undefined, "", "null"]) assert.deepEqual(parseBoundParameters(none), {});
+  assert.throws(() => parseBoundParameters("[1]"), /error parsing query parameters: /);
+  assert.throws(() => parseBoundParameters("{"), /error parsing query parameters: /);
 });
 
-test("epochUnit() knows the units of 1.x", () => {
-  assert.deepEqual(["ns", "u", "h", "x", undefined].map(epochUnit), [
+test("parseEpochUnit() knows the units of 1.x", () => {
+  assert.deepEqual(["ns", "u", "h", "x", undefined].map(parseEpochUnit), [
     1n,
     1000n,
     3_600_000_000_000n,

@@ -11,7 +11,7 @@ import type { InfluxRequest } from "./influx-route.ts";
 const PARTS_MAX = 100;
 
 /** Returns the request's parameters by name. Form fields override URL parameters. */
-export function formParameters(request: InfluxRequest): ReadonlyMap<string, string> {
+export function readRequestParameters(request: InfluxRequest): ReadonlyMap<string, string> {
   const type = String(request.headers["content-type"] ?? "");
   if (request.method !== "POST" || request.body.length === 0) return request.query;
   if (/^application\/x-www-form-urlencoded\b/i.test(type)) {
@@ -59,7 +59,7 @@ function multipartFields(body: Buffer, boundary: string): Map<string, string> {
 }
 
 /** Parses the bound parameters in `params`. Throws if the text is not a JSON object. */
-export function boundParameters(text: string | undefined): QueryParameters {
+export function parseBoundParameters(text: string | undefined): QueryParameters {
   if (text === undefined || text === "") return {};
   let parsed: unknown;
   try {
@@ -80,7 +80,7 @@ export function boundParameters(text: string | undefined): QueryParameters {
  * Converts the `epoch` parameter to a time unit in nanoseconds, or to undefined for RFC 3339 times.
  * An unknown unit means nanoseconds.
  */
-export function epochUnit(epoch: string | undefined): bigint | undefined {
+export function parseEpochUnit(epoch: string | undefined): bigint | undefined {
   if (epoch === undefined || epoch === "") return undefined;
   return epochUnits.get(epoch) ?? 1n;
 }

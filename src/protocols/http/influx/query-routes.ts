@@ -11,7 +11,7 @@ import { hasWritingStatement } from "../../../engine/operations/series-operation
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { acceptedType } from "./accepted-type.ts";
+import { negotiateMediaType } from "./accepted-type.ts";
 import { debugRoutes } from "./debug-routes.ts";
 import { encodeCsv } from "./encode-csv.ts";
 import { indentedJson, encodeJsonChunks, encodeJsonDocument } from "./encode-json.ts";
@@ -22,7 +22,7 @@ import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "
 import { influxError } from "./influx-route.ts";
 import { influxLegacyRoutes } from "./legacy-routes.ts";
 import { prometheusRoutes } from "./prometheus/prometheus-routes.ts";
-import { boundParameters, epochUnit, formParameters } from "./query-parameters.ts";
+import { parseBoundParameters, parseEpochUnit, readRequestParameters } from "./query-parameters.ts";
 import { isStreamFormat, streamResponse } from "./stream-response.ts";
 import { otlpRoute } from "./otlp/otlp-route.ts";
 import { writeV3Route } from "./write-lp-route.ts";
@@ -39,12 +39,12 @@ const query: InfluxRoute = {
   reads: true,
   counts: "queries",
   async handle(request, backend) {
-    const parameters = formParameters(request);
+    const parameters = readRequestParameters(request);
     const text = (parameters.get("q") ?? "").trim();
     if (text === "") return influxError(400, 'missing required parameter "q"');
     let statements: readonly Statement[];
     try {
-      statements = parseQuery(text, boundParameters(parameters.get("params")));
+      statements = parseQuery(text, parseBoundParameters(parameters.get("params")));
     } catch (error) {
       return influxError(400, isError(error) ? error.message : String(error));
     }
@@ -127,12 +127,12 @@ function stream(asked: ParsedQuery, backend: InfluxBackend): InfluxResponse {
   try {
     const items = streams.open({
       text,
-      parameters: boundParameters(parameters.get("params")),
+      parameters: parseBoundParameters(parameters.get("params")),
       database: parameters.get("db") ?? "",
       policy: parameters.get("rp") ?? "",
       ...(token === undefined || token === "" ? {} : { token }),
     });
-    const unit = epochUnit(parameters.get("epoch"));
+    const unit = parseEpochUnit(parameters.get("epoch"));
     const place = { database: parameters.get("db") ?? "", client: request.client };
     const check = (): void => backend.access.authorizeQuery(request.caller, statements, place);
     const onChange = (listener: () => void): (() => void) => backend.access.onChange(listener);
@@ -157,7 +157,7 @@ async function drain(events: AsyncIterable<QueryEvent>): Promise<void> {
 
 /** Returns whether the response format needs all rows before it can send its first byte. */
 function isBuffered({ request, parameters }: ParsedQuery): boolean {
-  const type = acceptedType(request);
+  const type = negotiateMediaType(request);
   if (type === "application/x-msgpack") return true;
   const isPretty = request.query.get("pretty") === "true";
   return type === "application/json" && isPretty && parameters.get("chunked") !== "true";
@@ -179,8 +179,8 @@ async function encoded(
   asked: ParsedQuery,
 ): Promise<InfluxResponse> {
   const { request, parameters } = asked;
-  const unit = epochUnit(parameters.get("epoch"));
-  const type = acceptedType(request);
+  const unit = parseEpochUnit(parameters.get("epoch"));
+  const type = negotiateMediaType(request);
   if (type === "application/x-msgpack") {
     return compressedResponse({ type, body: await encodeMsgpack(events, unit) }, request);
   }

@@ -10,17 +10,17 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { SeriesCaller } from "../../../engine/operations/series-access.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { admitRequest } from "../admit-request.ts";
-import { httpError, secondsToRetry, requestForLog } from "../http-errors.ts";
+import { toHttpError, secondsToRetry, requestForLog } from "../http-errors.ts";
 import { isFromConsole } from "../console/page-site.ts";
 import { browserContextOf } from "../console/browser-checks.ts";
 import { waitIfPaused } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
-import { acceptedType } from "./accepted-type.ts";
+import { negotiateMediaType } from "./accepted-type.ts";
 import { authenticateCaller } from "./caller.ts";
 import { errorBody } from "./encode-error.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { INFLUX_BODY_BYTES_MAX, influxError, influxVersion } from "./influx-route.ts";
-import { goJson } from "./go-json.ts";
+import { stringifyLikeGo } from "./go-json.ts";
 import { readOnlyAccess } from "./read-only-access.ts";
 
 const noBody = Buffer.alloc(0);
@@ -174,7 +174,7 @@ function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxRespon
   allowOrigin(request, reply);
   reply.headers(headers);
   const isPlain = typeof body === "object" && Object.getPrototypeOf(body) === Object.prototype;
-  const sent = isPlain ? `${goJson(body)}\n` : body;
+  const sent = isPlain ? `${stringifyLikeGo(body)}\n` : body;
   // Send a Buffer, because for a string Fastify adds a charset to Content-Type, which InfluxDB 1.x
   // does not send.
   return reply.send(typeof sent === "string" ? Buffer.from(sent) : sent);
@@ -184,7 +184,7 @@ function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxRespon
 function withErrorBody(request: FastifyRequest, answer: InfluxResponse): InfluxResponse {
   const { status, error, detail } = answer;
   if (error === undefined) return answer;
-  const { type, body } = errorBody(error, acceptedType(request), detail);
+  const { type, body } = errorBody(error, negotiateMediaType(request), detail);
   const told = { "x-influxdb-error": headerText(error), "content-type": type };
   return { status, headers: { ...answer.headers, ...told }, body };
 }
@@ -224,7 +224,7 @@ function notAllowed(routes: readonly InfluxRoute[]): InfluxResponse {
 
 function sendError(thrown: unknown, reply: FastifyReply, { onFault }: InfluxOptions): FastifyReply {
   const { request } = reply;
-  const { status, body, fault } = httpError(thrown);
+  const { status, body, fault } = toHttpError(thrown);
   if (fault !== undefined) onFault(fault, requestForLog(request));
   const isLongBody = status === 413 && !isCronosError(thrown);
   const text = isLongBody ? "Request Entity Too Large" : body.error.message;

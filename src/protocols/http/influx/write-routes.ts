@@ -114,7 +114,7 @@ async function writeLines(
     const { message } = await storeLines(wanted, request, backend);
     return message === undefined ? noContent : influxError(400, message);
   } catch (error) {
-    return writeErrorResponse(error, target.database);
+    return responseForWriteError(error, target.database);
   }
 }
 
@@ -122,7 +122,7 @@ async function writeLines(
  * Converts a failed write to a response. Telegraf relies on the exact error messages, and on status
  * 500 for an unknown retention policy.
  */
-export function writeErrorResponse(error: unknown, database: string): InfluxResponse {
+export function responseForWriteError(error: unknown, database: string): InfluxResponse {
   if (isCronosError(error, "INVALID_ARGUMENT") && typeof error.details["detail"] === "string") {
     return { ...influxError(400, error.message), detail: error.details["detail"] };
   }

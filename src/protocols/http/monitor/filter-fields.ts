@@ -4,7 +4,7 @@ import type { EventState } from "../../../engine/events/events-api.ts";
 import type { EventFilter } from "../../../engine/monitor/filter.ts";
 import { unfinishedStates } from "../../../engine/monitor/bulk-task.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
-import { eventId, timeSchema, toMs } from "../event-json.ts";
+import { eventIdSchema, timeSchema, toUnixMs } from "../event-json.ts";
 import { integer, optional, record, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
 
@@ -24,7 +24,7 @@ const text = (description: string) => {
 };
 
 export const contentFilterFields = {
-  id: optional(eventId),
+  id: optional(eventIdSchema),
   prefix: text("Ids that start with this text"),
   meta: optional(
     record(string(), {
@@ -50,7 +50,7 @@ export function timeRangeFields(what: string) {
   };
 }
 
-export const payloadBytesMax = optional(
+export const payloadBytesMaxSchema = optional(
   integer({ description: "Truncate payloads to this many bytes; default: no limit", minimum: 0 }),
 );
 
@@ -71,8 +71,8 @@ export function parseEventFilter<Fields extends RawFilter>(
   return {
     ...rest,
     states: state === undefined ? undefined : statesOf(state, `${place}.state`),
-    from: from === undefined ? undefined : toMs(from, `${place}.from`),
-    to: to === undefined ? undefined : toMs(to, `${place}.to`),
+    from: from === undefined ? undefined : toUnixMs(from, `${place}.from`),
+    to: to === undefined ? undefined : toUnixMs(to, `${place}.to`),
   };
 }
 

@@ -117,7 +117,7 @@ export const lifecycleFields = {
   history: array(Note, { description: "Oldest first" }),
 };
 
-export const payloadBytes = integer({ description: "Length of the whole payload" });
+export const payloadSizeSchema = integer({ description: "Length of the whole payload" });
 
 export const searchFields = {
   scanned: integer({ description: "Events examined for this page" }),

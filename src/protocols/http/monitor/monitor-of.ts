@@ -8,7 +8,7 @@ export function findMonitor({ monitors, caller }: HttpBackend): Monitor | undefi
   return monitors?.of(caller?.namespace ?? globalNamespace.name, caller?.account);
 }
 
-export function monitorOf(backend: HttpBackend): Monitor {
+export function requireMonitor(backend: HttpBackend): Monitor {
   const monitor = findMonitor(backend);
   if (monitor === undefined) throw new CronosError("NOT_FOUND", "This server has no such route");
   return monitor;

@@ -10,7 +10,7 @@ import type { RouteResult } from "../route.ts";
 
 const waitingBytesMax = 256 * 1024;
 
-export function noticeStream(monitor: Monitor, topic: string, clock: Clock): RouteResult {
+export function streamTopicActivity(monitor: Monitor, topic: string, clock: Clock): RouteResult {
   const body = new PassThrough({ highWaterMark: waitingBytesMax });
   let missed = 0;
   const finish = (): void => {

@@ -1,12 +1,18 @@
 /** The routes that show user activity: the audit log and the running queries. */
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { eventId, topicName } from "../event-json.ts";
-import { monitorOf } from "../monitor/monitor-of.ts";
-import { jsonResponse, ok, queriesPath, route, routeGroup } from "../route.ts";
+import { eventIdSchema, topicNameSchema } from "../event-json.ts";
+import { requireMonitor } from "../monitor/monitor-of.ts";
+import {
+  jsonResponseSpec,
+  okResponse,
+  queriesPath,
+  defineRoute,
+  defineRouteGroup,
+} from "../route.ts";
 import { array, integer, object, optional, string } from "../schema.ts";
-import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
-import { groupName } from "./group-routes.ts";
+import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import { groupNameSchema } from "./group-routes.ts";
 
 const QUERIES_MAX = 1000;
 const TEXT_CHARACTERS_MAX = 4000;
@@ -24,28 +30,31 @@ const Change = object(
   { title: "OperatorChange" },
 );
 
-const listChanges = route({
+const listChanges = defineRoute({
   method: "GET",
   path: "/api/v1/changes",
   operation: eventOperations.listGroups,
   summary: "Audit log of pauses, moves, deletions and configuration changes, newest first",
   query: object({
-    topic: optional(topicName),
-    group: optional(groupName),
-    id: optional(eventId),
-    limit: optional(pageLimit),
-    after: optional(afterToken),
+    topic: optional(topicNameSchema),
+    group: optional(groupNameSchema),
+    id: optional(eventIdSchema),
+    limit: optional(pageLimitSchema),
+    after: optional(afterTokenSchema),
   }),
   responses: {
-    200: jsonResponse("A page", object({ changes: array(Change), next: optional(nextToken) })),
+    200: jsonResponseSpec(
+      "A page",
+      object({ changes: array(Change), next: optional(nextTokenSchema) }),
+    ),
   },
   async handle({ query }, backend) {
-    const page = await monitorOf(backend).changes(query);
+    const page = await requireMonitor(backend).changes(query);
     const changes = page.changes.map(({ time, user, operation, topic, group, ids, detail }) => {
       const id = query.id ?? (ids?.length === 1 ? ids[0] : undefined);
       return { time, user, operation, topic, group, id, detail };
     });
-    return ok({ ...page, changes });
+    return okResponse({ ...page, changes });
   },
 });
 
@@ -61,13 +70,13 @@ const Query = object(
   { title: "RunningQuery" },
 );
 
-const listQueries = route({
+const listQueries = defineRoute({
   method: "GET",
   path: queriesPath,
   tag: "Time series",
   summary: "Running time-series queries, with user and client, oldest first",
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "Own queries, and those on readable databases",
       object({ queries: array(Query) }),
     ),
@@ -83,8 +92,8 @@ const listQueries = route({
       const shown = text.slice(0, TEXT_CHARACTERS_MAX).toWellFormed();
       return { id, text: shown, database, startedAt, user, client };
     });
-    return ok({ queries });
+    return okResponse({ queries });
   },
 });
 
-export const activityRoutes = routeGroup("Monitor", { listChanges, listQueries });
+export const activityRoutes = defineRouteGroup("Monitor", { listChanges, listQueries });

@@ -13,10 +13,10 @@ import type {
 } from "../../../engine/documents/bindings/document-bindings.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { toBodySchema } from "../documents/document-schemas.ts";
-import { bindingsOf, documentsOf } from "../documents/http-documents.ts";
+import { requireDocumentBindings, openScopedDocuments } from "../documents/http-documents.ts";
 import type { ScopedDocuments } from "../documents/http-documents.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, object, optional, string } from "../schema.ts";
 
 const path = "/api/v1/bindings/{name}";
@@ -74,32 +74,32 @@ function plain(value: BsonValue | undefined): unknown {
   return value === undefined ? undefined : (JSON.parse(printExtendedValue(value)) as unknown);
 }
 
-const listBindings = route({
+const listBindings = defineRoute({
   method: "GET",
   path: "/api/v1/bindings",
   operation: documentOperations.list,
   summary: "The bindings of the namespace's topics to buckets",
   responses: {
-    200: jsonResponse("In the order of their names", object({ bindings: array(Binding) })),
+    200: jsonResponseSpec("In the order of their names", object({ bindings: array(Binding) })),
   },
   async handle(_request, backend) {
-    const place = documentsOf(backend);
-    const bindings = await place.settled(bindingsOf(backend).list(place.context));
-    return ok({ bindings: bindings.map(bindingJson) });
+    const place = openScopedDocuments(backend);
+    const bindings = await place.settled(requireDocumentBindings(backend).list(place.context));
+    return okResponse({ bindings: bindings.map(bindingJson) });
   },
 });
 
-const putBinding = route({
+const putBinding = defineRoute({
   method: "PUT",
   path,
   summary: "Make due events of a topic write documents, each exactly once",
   params,
   body: toBodySchema(bodyFields, "NewBinding"),
   bodyForm: "text",
-  responses: { 200: jsonResponse("The binding", Binding) },
+  responses: { 200: jsonResponseSpec("The binding", Binding) },
   async handle({ params: { name }, body }, backend) {
-    const place = documentsOf(backend);
-    const bindings = bindingsOf(backend);
+    const place = openScopedDocuments(backend);
+    const bindings = requireDocumentBindings(backend);
     const fields = RequestFields.fromBody(body, Object.keys(bodyFields));
     const request = { ...requestIn(fields), name, user: bindingRunAsUser(place.caller.account) };
     const { namespace } = place.caller;
@@ -110,7 +110,9 @@ const putBinding = route({
     };
     place.requireAll(bindingAccessRequests(places));
     authorizeExisting(place, bindings, name);
-    return ok(bindingJson(await place.writeDurably(() => bindings.put(place.context, request))));
+    return okResponse(
+      bindingJson(await place.writeDurably(() => bindings.put(place.context, request))),
+    );
   },
 });
 
@@ -144,18 +146,22 @@ function requestIn(fields: RequestFields): Omit<BindingRequest, "name"> {
   };
 }
 
-const deleteBinding = route({
+const deleteBinding = defineRoute({
   method: "DELETE",
   path,
   summary: "Delete a binding; the documents that it wrote remain",
   params,
-  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { name } }, backend) {
-    const place = documentsOf(backend);
-    const bindings = bindingsOf(backend);
-    if (!authorizeExisting(place, bindings, name)) return ok({ deleted: false });
-    return ok({ deleted: await place.settled(bindings.delete(place.context, name)) });
+    const place = openScopedDocuments(backend);
+    const bindings = requireDocumentBindings(backend);
+    if (!authorizeExisting(place, bindings, name)) return okResponse({ deleted: false });
+    return okResponse({ deleted: await place.settled(bindings.delete(place.context, name)) });
   },
 });
 
-export const bindingRoutes = routeGroup("Documents", { listBindings, putBinding, deleteBinding });
+export const bindingRoutes = defineRouteGroup("Documents", {
+  listBindings,
+  putBinding,
+  deleteBinding,
+});

@@ -14,13 +14,13 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { defaultIndexName } from "../../../models/documents/define-index.ts";
 import {
   toBodySchema,
-  bucketName,
+  bucketNameSchema,
   bucketParams,
-  IndexState,
+  IndexStateSchema,
 } from "../documents/document-schemas.ts";
-import { documentsOf } from "../documents/http-documents.ts";
+import { openScopedDocuments } from "../documents/http-documents.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const bucketPath = "/api/v1/buckets/{bucket}";
@@ -63,29 +63,29 @@ function plain(document: BsonDocument | undefined): unknown {
   return document && (JSON.parse(printExtendedValue(document)) as unknown);
 }
 
-const listBuckets = route({
+const listBuckets = defineRoute({
   method: "GET",
   path: "/api/v1/buckets",
   operation: documentOperations.list,
   summary: "The buckets of the namespace",
   responses: {
-    200: jsonResponse("In the order of their names", object({ buckets: array(Bucket) })),
+    200: jsonResponseSpec("In the order of their names", object({ buckets: array(Bucket) })),
   },
   async handle(_request, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const buckets = await place.settled(place.documents.listBuckets(place.context));
-    return ok({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(bucketJson) });
+    return okResponse({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(bucketJson) });
   },
 });
 
-const getBucket = route({
+const getBucket = defineRoute({
   method: "GET",
   path: bucketPath,
   operation: documentOperations.describe,
   summary: "One bucket with its size",
   params: bucketParams,
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "The bucket",
       object(
         {
@@ -100,14 +100,14 @@ const getBucket = route({
     ),
   },
   async handle({ params: { bucket } }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const { documents: service, context } = place;
     const found = service.findBucket(context, bucket);
     if (found === undefined) throw noBucket(bucket);
     const { documents, bytes } = await place.settled(service.stats(context, bucket));
     const { shards, key } = found.layout;
     const where = backend.shards !== undefined && { shards };
-    return ok({
+    return okResponse({
       ...bucketJson(found),
       documents,
       bytes,
@@ -122,7 +122,7 @@ function noBucket(bucket: string): CronosError {
   return new CronosError("NOT_FOUND", `No bucket ${JSON.stringify(bucket)}`, { details });
 }
 
-const configureBucket = route({
+const configureBucket = defineRoute({
   method: "PUT",
   path: bucketPath,
   operation: documentOperations.create,
@@ -131,9 +131,9 @@ const configureBucket = route({
   body: toBodySchema(optionFields, "BucketOptions"),
   isBodyOptional: true,
   bodyForm: "text",
-  responses: { 200: jsonResponse("The bucket", Bucket) },
+  responses: { 200: jsonResponseSpec("The bucket", Bucket) },
   async handle({ params: { bucket }, body }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const options = optionsIn(RequestFields.fromBody(body, Object.keys(optionFields)));
     const { documents, context } = place;
     await place.writeDurably(() => {
@@ -141,7 +141,7 @@ const configureBucket = route({
       if (before === undefined) documents.createBucket(context, bucket, options);
       else change(before);
     });
-    return ok(bucketJson(documents.findBucket(context, bucket) as BucketInfo));
+    return okResponse(bucketJson(documents.findBucket(context, bucket) as BucketInfo));
 
     function change(before: BucketInfo): void {
       const { collation, ...others } = options;
@@ -175,32 +175,34 @@ function enumField<T extends string>(
   throw invalidField(`body.${name}`, text, `one of ${known.join(", ")}`);
 }
 
-const dropBucket = route({
+const dropBucket = defineRoute({
   method: "DELETE",
   path: bucketPath,
   operation: documentOperations.drop,
   summary: "Delete a bucket with its documents and indexes",
   params: bucketParams,
-  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket } }, backend) {
-    const place = documentsOf(backend);
-    return ok({ deleted: await place.settled(place.documents.dropBucket(place.context, bucket)) });
+    const place = openScopedDocuments(backend);
+    return okResponse({
+      deleted: await place.settled(place.documents.dropBucket(place.context, bucket)),
+    });
   },
 });
 
-const listIndexes = route({
+const listIndexes = defineRoute({
   method: "GET",
   path: `${bucketPath}/indexes`,
   operation: documentOperations.listIndexes,
   summary: "The indexes of a bucket, with their build progress",
   params: bucketParams,
   responses: {
-    200: jsonResponse("Excludes the _id index", object({ indexes: array(IndexState) })),
+    200: jsonResponseSpec("Excludes the _id index", object({ indexes: array(IndexStateSchema) })),
   },
   async handle({ params: { bucket } }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const indexes = await place.settled(place.documents.listIndexes(place.context, bucket));
-    return ok({ indexes: indexes.map(indexJson) });
+    return okResponse({ indexes: indexes.map(indexJson) });
   },
 });
 
@@ -234,7 +236,7 @@ const indexFields = {
   collation: optional(string({ description: "How strings are compared" })),
 };
 
-const createIndex = route({
+const createIndex = defineRoute({
   method: "POST",
   path: `${bucketPath}/indexes`,
   operation: documentOperations.createIndex,
@@ -245,9 +247,9 @@ const createIndex = route({
   }),
   body: toBodySchema(indexFields, "NewIndex"),
   bodyForm: "text",
-  responses: { 201: jsonResponse("Its name", object({ name: string() })) },
+  responses: { 201: jsonResponseSpec("Its name", object({ name: string() })) },
   async handle({ params: { bucket }, query: { wait = true }, body }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const index = indexIn(RequestFields.fromBody(body, Object.keys(indexFields)));
     const { documents, context } = place;
     await place.writeDurably(async () => {
@@ -271,23 +273,23 @@ function indexIn(fields: RequestFields): IndexRequest {
   };
 }
 
-const dropIndex = route({
+const dropIndex = defineRoute({
   method: "DELETE",
   path: `${bucketPath}/indexes/{name}`,
   operation: documentOperations.dropIndex,
   summary: "Delete an index",
-  params: object({ bucket: bucketName, name: string({ minLength: 1 }) }),
-  responses: { 200: jsonResponse("It existed", object({ deleted: boolean() })) },
+  params: object({ bucket: bucketNameSchema, name: string({ minLength: 1 }) }),
+  responses: { 200: jsonResponseSpec("It existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket, name } }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     // Reject "*", which the engine would treat as a request to drop all indexes.
     if (name === "*") throw invalidField("path.name", name, "the name of one index");
     await place.settled(place.documents.dropIndexes(place.context, bucket, name));
-    return ok({ deleted: true });
+    return okResponse({ deleted: true });
   },
 });
 
-export const bucketRoutes = routeGroup("Documents", {
+export const bucketRoutes = defineRouteGroup("Documents", {
   listBuckets,
   getBucket,
   configureBucket,

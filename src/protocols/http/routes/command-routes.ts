@@ -3,14 +3,14 @@ import { CronosError } from "../../../base/errors.ts";
 import { invalidField } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { CommandWords } from "../../resp/connectionless-commands.ts";
-import { base64Bytes } from "../event-json.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
-import { anything, array, object } from "../schema.ts";
+import { decodeBase64Field } from "../event-json.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
+import { anyJsonValue, array, object } from "../schema.ts";
 
 const WORDS_MAX = 10_000;
 const BODY_BYTES_MAX = 32 * 1024 * 1024;
 
-const runCommand = route({
+const runCommand = defineRoute({
   method: "POST",
   path: "/api/v1/command",
   // The HTTP request is exempt from limits, because each of its commands counts against them, as
@@ -19,17 +19,17 @@ const runCommand = route({
   summary: "Run a command of the Redis protocol, or a list of them as one transaction",
   bodyBytesMax: BODY_BYTES_MAX,
   body: object({
-    command: array(anything(), {
+    command: array(anyJsonValue(), {
       description: 'Arguments: strings, numbers or {"base64": "…"}. Or a list of such commands',
       minItems: 1,
       maxItems: WORDS_MAX,
     }),
   }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "The reply, or the list of them",
       object({
-        reply: anything({
+        reply: anyJsonValue({
           description:
             'Bytes that are not UTF-8 are {"base64": "…"}, integers beyond 2^53 are strings, and ' +
             'the error of one command of a list is {"error": "…"}',
@@ -43,14 +43,14 @@ const runCommand = route({
     const whose = { account, namespace, address };
     const lone = await commands();
     if (!Array.isArray(command[0])) {
-      return ok({ reply: await lone.run(whose, wordsOf(command, "body.command")) });
+      return okResponse({ reply: await lone.run(whose, wordsOf(command, "body.command")) });
     }
     const list = command.map((each, at) => wordsOf(each, `body.command.${at}`));
-    return ok({ reply: await lone.runAtomically(whose, list) });
+    return okResponse({ reply: await lone.runAtomically(whose, list) });
   },
 });
 
-export const commandRoutes = routeGroup("Commands", { runCommand });
+export const commandRoutes = defineRouteGroup("Commands", { runCommand });
 
 function wordsOf(command: unknown, field: string): CommandWords {
   const isList = Array.isArray(command) && command.length <= WORDS_MAX;
@@ -71,7 +71,7 @@ function bytesOf(word: unknown, field: string): Buffer {
     unknown
   >;
   if (typeof base64 === "string" && Object.keys(others).length === 0) {
-    return base64Bytes(base64, `${field}.base64`);
+    return decodeBase64Field(base64, `${field}.base64`);
   }
   throw invalidField(field, word, 'a string, a number below 2^53 or {"base64": "…"}');
 }

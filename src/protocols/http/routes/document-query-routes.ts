@@ -16,7 +16,7 @@ import { documentResponse, jsonContentType } from "../documents/document-respons
 import {
   toBodySchema,
   bucketParams,
-  Document,
+  DocumentSchema,
   filterFields,
   findFields,
   formatFields,
@@ -27,15 +27,15 @@ import {
   jsonStyleOf,
 } from "../documents/document-schemas.ts";
 import { ndjsonContentType, streamDocuments } from "../documents/document-stream.ts";
-import { documentsOf } from "../documents/http-documents.ts";
+import { openScopedDocuments } from "../documents/http-documents.ts";
 import type { ScopedDocuments } from "../documents/http-documents.ts";
 import type { PagedQuery } from "../documents/page-cursors.ts";
 import { RequestFields } from "../documents/request-fields.ts";
 import type { Route, RouteResult, Routes } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
-import { anything, array, boolean, integer, object, optional, string } from "../schema.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
+import { anyJsonValue, array, boolean, integer, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
-import { nextToken } from "./event-routes.ts";
+import { nextTokenSchema } from "./event-routes.ts";
 
 const bucketPath = "/api/v1/buckets/{bucket}";
 
@@ -63,7 +63,7 @@ interface QueryDefinition {
 /** Defines a GET route that reads the query's fields from the URL. */
 function getRoute(path: string, question: QueryDefinition): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
-  const served = route({
+  const served = defineRoute({
     method: "GET",
     path,
     operation,
@@ -74,7 +74,7 @@ function getRoute(path: string, question: QueryDefinition): Routes {
     argumentsOf: ({ query }) => argumentsOf?.(RequestFields.fromQuery(query, jsonFieldNames)) ?? [],
     async handle({ params: { bucket }, query, accept }, backend) {
       const given = RequestFields.fromQuery(query, jsonFieldNames);
-      return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
+      return answer({ bucket, fields: given, form: query, accept }, openScopedDocuments(backend));
     },
   });
   return { [name]: served };
@@ -83,7 +83,7 @@ function getRoute(path: string, question: QueryDefinition): Routes {
 /** Defines a POST route that reads the query's fields from the body. */
 function postRoute(path: string, question: QueryDefinition): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
-  const served = route({
+  const served = defineRoute({
     method: "POST",
     path,
     operation,
@@ -98,7 +98,7 @@ function postRoute(path: string, question: QueryDefinition): Routes {
       argumentsOf?.(RequestFields.fromBody(body, Object.keys(fields))) ?? [],
     async handle({ params: { bucket }, query, body, accept }, backend) {
       const given = RequestFields.fromBody(body, Object.keys(fields));
-      return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
+      return answer({ bucket, fields: given, form: query, accept }, openScopedDocuments(backend));
     },
   });
   return { [name]: served };
@@ -142,8 +142,11 @@ const documentsAnswer = {
   200: {
     description: "The documents; one per line in NDJSON. Every page but the last has next",
     content: {
-      "application/json": object({ documents: array(Document), next: optional(nextToken) }).json,
-      [ndjsonContentType]: Document.json,
+      "application/json": object({
+        documents: array(DocumentSchema),
+        next: optional(nextTokenSchema),
+      }).json,
+      [ndjsonContentType]: DocumentSchema.json,
     },
   },
 };
@@ -198,7 +201,7 @@ async function answerPage(
 
 const countAll: QueryHandler = async ({ bucket, fields }, place) => {
   const request = findRequest(bucket, fields);
-  return ok({ count: await place.settled(place.documents.count(place.context, request)) });
+  return okResponse({ count: await place.settled(place.documents.count(place.context, request)) });
 };
 
 const distinctValues: QueryHandler = async ({ bucket, fields, form }, place) => {
@@ -240,7 +243,7 @@ const queries: Routes = {
       summary: "How many documents match a filter",
       fields: filterFields,
       form: {},
-      responses: { 200: jsonResponse("The number", object({ count: integer() })) },
+      responses: { 200: jsonResponseSpec("The number", object({ count: integer() })) },
       answer: countAll,
     },
   ),
@@ -252,7 +255,7 @@ const queries: Routes = {
       summary: "The distinct values of a field",
       fields: { field: string({ description: "Its path, such as address.city" }), ...filterFields },
       form: jsonStyleFields,
-      responses: { 200: jsonResponse("The values", object({ values: array(anything()) })) },
+      responses: { 200: jsonResponseSpec("The values", object({ values: array(anyJsonValue()) })) },
       answer: distinctValues,
     },
   ),
@@ -280,7 +283,7 @@ const updateFields = {
   update: string({ description: "Update operators, a pipeline, or a whole document" }),
   multi: optional(boolean({ description: "Change all that match; default true" })),
   upsert: optional(boolean({ description: "Insert a document if none matches" })),
-  arrayFilters: optional(array(anything(), { description: "Which items $[name] stands for" })),
+  arrayFilters: optional(array(anyJsonValue(), { description: "Which items $[name] stands for" })),
   ...queryOptionFields,
 };
 
@@ -290,7 +293,7 @@ const updateMany = postRoute(`${bucketPath}/update`, {
   summary: "Change the documents that match a filter",
   fields: updateFields,
   form: jsonStyleFields,
-  responses: { 200: jsonResponse("What was done", UpdateResultSchema) },
+  responses: { 200: jsonResponseSpec("What was done", UpdateResultSchema) },
   async answer({ bucket, fields, form }, place) {
     const update = fields.required("update", updateIn(fields));
     const isMulti = fields.flag("multi") ?? true;
@@ -340,7 +343,9 @@ const deleteMany = postRoute(`${bucketPath}/delete`, {
     ...queryOptionFields,
   },
   form: {},
-  responses: { 200: jsonResponse("Number of documents deleted", object({ deleted: integer() })) },
+  responses: {
+    200: jsonResponseSpec("Number of documents deleted", object({ deleted: integer() })),
+  },
   async answer({ bucket, fields }, place) {
     const request = {
       bucket,
@@ -349,11 +354,11 @@ const deleteMany = postRoute(`${bucketPath}/delete`, {
       isMulti: fields.flag("multi") ?? true,
     };
     const { deletedIds } = await place.settled(place.documents.delete(place.context, request));
-    return ok({ deleted: deletedIds.length });
+    return okResponse({ deleted: deletedIds.length });
   },
 });
 
-export const documentQueryRoutes = routeGroup("Documents", {
+export const documentQueryRoutes = defineRouteGroup("Documents", {
   ...queries,
   ...updateMany,
   ...deleteMany,

@@ -13,13 +13,13 @@ import type {
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { chargeBytes } from "../admit-request.ts";
+import { chargeBodyBytes } from "../admit-request.ts";
 import { documentResponse, jsonContentType } from "../documents/document-response.ts";
-import { idsInPath } from "../documents/document-id.ts";
+import { parseIdCandidates } from "../documents/document-id.ts";
 import {
   bucketParams,
   documentJsonSchema,
-  Document,
+  DocumentSchema,
   DocumentBody,
   documentParams,
   extendedJsonSchema,
@@ -27,19 +27,19 @@ import {
   insertResultFields,
   jsonStyleOf,
 } from "../documents/document-schemas.ts";
-import { documentsOf } from "../documents/http-documents.ts";
+import { openScopedDocuments } from "../documents/http-documents.ts";
 import type { ScopedDocuments } from "../documents/http-documents.ts";
 import { insertArray, insertLines, insertOne } from "../documents/insert-documents.ts";
 import { LINE_BYTES_MAX } from "../documents/json-lines.ts";
 import { mergePatch } from "../documents/merge-patch.ts";
 import type { RouteResult } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
-import { anything, array, boolean, object, optional } from "../schema.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
+import { anyJsonValue, array, boolean, object, optional } from "../schema.ts";
 
 const documentPath = "/api/v1/buckets/{bucket}/documents/{id}";
-const anyId = anything({ description: "An _id" });
+const anyId = anyJsonValue({ description: "An _id" });
 
-const insertDocuments = route({
+const insertDocuments = defineRoute({
   method: "POST",
   path: "/api/v1/buckets/{bucket}/documents",
   operation: documentOperations.insertMany,
@@ -53,7 +53,7 @@ const insertDocuments = route({
   bodyBytesMax: LINE_BYTES_MAX,
   bodyForm: "text or lines",
   responses: {
-    201: jsonResponse(
+    201: jsonResponseSpec(
       "For one document, its id. For many, their count; for an array also the ids in order, with " +
         "null for rejected documents",
       object({
@@ -66,10 +66,10 @@ const insertDocuments = route({
     ),
   },
   async handle({ params: { bucket }, query, body }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const style = { ...jsonStyleOf(query), status: 201 };
     if (body instanceof Readable) {
-      const lines = { body, count: (bytes: number) => chargeBytes(backend, bytes) };
+      const lines = { body, count: (bytes: number) => chargeBodyBytes(backend, bytes) };
       return documentResponse({ ...style, plain: await insertLines(place, bucket, lines) });
     }
     const many = await insertArray(place, bucket, body);
@@ -92,7 +92,7 @@ interface NamedDocument {
  * that document exists.
  */
 async function idFilter(place: ScopedDocuments, params: NamedDocument): Promise<BsonDocument> {
-  const [id, text] = idsInPath(params.id);
+  const [id, text] = parseIdCandidates(params.id);
   const own = equalTo(id);
   if (text === undefined) return own;
   const isThere = async (filter: BsonDocument): Promise<boolean> => {
@@ -106,7 +106,7 @@ function equalTo(id: BsonValue): BsonDocument {
 }
 
 function notFound({ bucket, id }: NamedDocument): CronosError {
-  const [first, text] = idsInPath(id);
+  const [first, text] = parseIdCandidates(id);
   const isNumber = /^[-\d]/.test(id) && first !== id && text === undefined;
   const seen = text === undefined ? "" : ", neither as an ObjectId nor as a string";
   const quoted = `which is a number here: for a string write "${id}" with the quotes`;
@@ -116,16 +116,16 @@ function notFound({ bucket, id }: NamedDocument): CronosError {
   return new CronosError("NOT_FOUND", message, { details: { bucket, id } });
 }
 
-const getDocument = route({
+const getDocument = defineRoute({
   method: "GET",
   path: documentPath,
   operation: documentOperations.find,
   summary: "The document with this _id",
   params: documentParams,
   query: object(jsonStyleFields),
-  responses: { 200: jsonResponse("The document", Document) },
+  responses: { 200: jsonResponseSpec("The document", DocumentSchema) },
   async handle({ params, query }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const { bucket } = params;
     const found = await firstOf(place, bucket, await idFilter(place, params));
     if (found === undefined) throw notFound(params);
@@ -156,7 +156,7 @@ function answerDocument(found: Buffer, query: Parameters<typeof jsonStyleOf>[0])
   };
 }
 
-const replaceDocument = route({
+const replaceDocument = defineRoute({
   method: "PUT",
   path: documentPath,
   operation: documentOperations.put,
@@ -166,11 +166,11 @@ const replaceDocument = route({
   bodyBytesMax: LINE_BYTES_MAX,
   bodyForm: "text",
   responses: {
-    200: jsonResponse("It was replaced", object({ created: boolean() })),
-    201: jsonResponse("It was inserted", object({ created: boolean() })),
+    200: jsonResponseSpec("It was replaced", object({ created: boolean() })),
+    201: jsonResponseSpec("It was inserted", object({ created: boolean() })),
   },
   async handle({ params, body }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const { bucket } = params;
     const update = bodyOf(body);
     if (isOperators(update)) {
@@ -195,7 +195,7 @@ function isOperators(update: BsonDocument): boolean {
   return first.startsWith("$");
 }
 
-const patchDocument = route({
+const patchDocument = defineRoute({
   method: "PATCH",
   path: documentPath,
   operation: documentOperations.updateMany,
@@ -211,9 +211,9 @@ const patchDocument = route({
   }),
   bodyBytesMax: LINE_BYTES_MAX,
   bodyForm: "text",
-  responses: { 200: jsonResponse("The document as it is now", Document) },
+  responses: { 200: jsonResponseSpec("The document as it is now", DocumentSchema) },
   async handle({ params, query, body }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const { bucket } = params;
     const update = bodyOf(body);
     const change = { bucket, filter: await idFilter(place, params), returnsNew: true };
@@ -243,23 +243,23 @@ function merge(
   });
 }
 
-const deleteDocument = route({
+const deleteDocument = defineRoute({
   method: "DELETE",
   path: documentPath,
   operation: documentOperations.deleteMany,
   summary: "Delete the document with this _id",
   params: documentParams,
-  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const { bucket } = params;
     const request = { bucket, filter: await idFilter(place, params), isMulti: false };
     const { deletedIds } = await place.settled(place.documents.delete(place.context, request));
-    return ok({ deleted: deletedIds.length > 0 });
+    return okResponse({ deleted: deletedIds.length > 0 });
   },
 });
 
-export const documentRoutes = routeGroup("Documents", {
+export const documentRoutes = defineRouteGroup("Documents", {
   insertDocuments,
   getDocument,
   replaceDocument,

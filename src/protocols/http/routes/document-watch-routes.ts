@@ -4,9 +4,9 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { streamChanges } from "../documents/change-stream.ts";
 import { bucketParams, formatFields, jsonStyleOf } from "../documents/document-schemas.ts";
 import { ndjsonContentType } from "../documents/document-stream.ts";
-import { documentsOf } from "../documents/http-documents.ts";
-import { route, routeGroup } from "../route.ts";
-import { anything, array, integer, object, oneOf, optional, string } from "../schema.ts";
+import { openScopedDocuments } from "../documents/http-documents.ts";
+import { defineRoute, defineRouteGroup } from "../route.ts";
+import { anyJsonValue, array, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const kinds = ["insert", "update", "replace", "delete", "drop", "rename", "dropDatabase"] as const;
 
@@ -14,7 +14,7 @@ const Change = object(
   {
     token: optional(string({ description: "In NDJSON; Server-Sent Events have it as id" })),
     kind: oneOf([...kinds, "invalidate"]),
-    id: optional(anything({ description: "The _id of the document" })),
+    id: optional(anyJsonValue({ description: "The _id of the document" })),
     time: integer({ description: "Unix ms" }),
     document: optional({ json: { type: "object", description: "As it is after the change" } }),
     updatedFields: optional({ json: { type: "object", description: "New values by their paths" } }),
@@ -24,7 +24,7 @@ const Change = object(
   { title: "DocumentChange" },
 );
 
-const watchDocuments = route({
+const watchDocuments = defineRoute({
   method: "GET",
   path: "/api/v1/buckets/{bucket}/watch",
   operation: documentOperations.watch,
@@ -42,7 +42,7 @@ const watchDocuments = route({
     },
   },
   async handle({ params: { bucket }, query, accept, lastEventId }, backend) {
-    const place = documentsOf(backend);
+    const place = openScopedDocuments(backend);
     const { format, after = lastEventId === "" ? undefined : lastEventId } = query;
     const isNdjson =
       format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
@@ -60,4 +60,4 @@ const watchDocuments = route({
   },
 });
 
-export const documentWatchRoutes = routeGroup("Documents", { watchDocuments });
+export const documentWatchRoutes = defineRouteGroup("Documents", { watchDocuments });

@@ -6,17 +6,17 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import type { Clock } from "../../../ports/clock.ts";
 import {
   dueTimeFields,
-  dueTime,
-  eventId,
-  eventList,
+  parseDueTime,
+  eventIdSchema,
+  eventListSchema,
   StoredEventBody,
   storedEventJson,
   storedEventFields,
   timeSchema,
   timesInMs,
-  topicName,
+  topicNameSchema,
 } from "../event-json.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
   array,
   boolean,
@@ -30,28 +30,28 @@ import {
 } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
 import { lifecycleFields, lifecycleJson } from "../monitor/monitor-json.ts";
-import { monitorOf } from "../monitor/monitor-of.ts";
+import { requireMonitor } from "../monitor/monitor-of.ts";
 
 export const pageItemsMax = 10_000;
 const selectedIdsMax = 10_000;
 
-const topicParams = object({ topic: topicName });
-const eventParams = object({ topic: topicName, id: eventId });
+const topicParams = object({ topic: topicNameSchema });
+const eventParams = object({ topic: topicNameSchema, id: eventIdSchema });
 
-export const pageLimit = integer({
+export const pageLimitSchema = integer({
   description: "Maximum number of items; default 100",
   minimum: 1,
   maximum: pageItemsMax,
 });
-export const afterToken = string({
+export const afterTokenSchema = string({
   description: "Start after the page that returned this as next",
 });
-export const nextToken = string({
+export const nextTokenSchema = string({
   description: "Pass as after for the next page; absent at the end",
 });
 
 const selectorFields = {
-  ids: optional(array(eventId, { minItems: 1, maxItems: selectedIdsMax })),
+  ids: optional(array(eventIdSchema, { minItems: 1, maxItems: selectedIdsMax })),
   prefix: optional(string({ description: "Ids that start with this text", minLength: 1 })),
   meta: optional(
     record(string(), { description: "Every one of these tags with this value", minProperties: 1 }),
@@ -89,7 +89,7 @@ const History = object(
   { title: "EventHistory", description: "For an event that is no longer stored" },
 );
 
-const getEvent = route({
+const getEvent = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}",
   operation: eventOperations.get,
@@ -101,7 +101,7 @@ const getEvent = route({
     ),
   }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "The event",
       either(StoredEventBody, either(Life, History, { description: "With history" }), {
         description: "The event",
@@ -110,83 +110,85 @@ const getEvent = route({
   },
   async handle({ params: { topic, id }, query }, backend) {
     if (query.history === true) {
-      const life = await monitorOf(backend).eventDetails(topic, id);
-      return life === undefined ? noEvent(topic, id) : ok(lifecycleJson(life, { topic, id }));
+      const life = await requireMonitor(backend).eventDetails(topic, id);
+      return life === undefined
+        ? noEvent(topic, id)
+        : okResponse(lifecycleJson(life, { topic, id }));
     }
     const event = await backend.events.get(topic, id);
-    return event === undefined ? noEvent(topic, id) : ok(storedEventJson(event));
+    return event === undefined ? noEvent(topic, id) : okResponse(storedEventJson(event));
   },
 });
 
-const getEventState = route({
+const getEventState = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}/state",
   operation: eventOperations.eventState,
   summary: "The state of the event with this id",
   params: eventParams,
   responses: {
-    200: jsonResponse("With several groups, the most advanced unfinished state", State),
+    200: jsonResponseSpec("With several groups, the most advanced unfinished state", State),
   },
   async handle({ params: { topic, id } }, { events }) {
     const state = await events.eventState(topic, id);
-    return state === undefined ? noEvent(topic, id) : ok({ state });
+    return state === undefined ? noEvent(topic, id) : okResponse({ state });
   },
 });
 
-const cancelEvent = route({
+const cancelEvent = defineRoute({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/events/{id}",
   operation: eventOperations.cancelEvents,
   summary: "Cancel an unfinished event; a handler that is processing it is notified",
   params: eventParams,
-  responses: { 200: jsonResponse("How many were cancelled: 0 or 1", Cancelled) },
+  responses: { 200: jsonResponseSpec("How many were cancelled: 0 or 1", Cancelled) },
   async handle({ params: { topic, id } }, { events }) {
-    return ok(cancelled(await events.cancelEvents({ topic, ids: [id] })));
+    return okResponse(cancelled(await events.cancelEvents({ topic, ids: [id] })));
   },
 });
 
-const rescheduleEvent = route({
+const rescheduleEvent = defineRoute({
   method: "PATCH",
   path: "/api/v1/topics/{topic}/events/{id}",
   operation: eventOperations.rescheduleEvents,
   summary: "Reschedule an unfinished event",
   params: eventParams,
   body: object(dueTimeFields("the new due time")),
-  responses: { 200: jsonResponse("How many were rescheduled: 0 or 1", Rescheduled) },
+  responses: { 200: jsonResponseSpec("How many were rescheduled: 0 or 1", Rescheduled) },
   async handle({ params: { topic, id }, body }, { events, clock }) {
     const at = newTime(body, clock);
-    return ok(rescheduled(await events.rescheduleEvents({ topic, ids: [id] }, at)));
+    return okResponse(rescheduled(await events.rescheduleEvents({ topic, ids: [id] }, at)));
   },
 });
 
-const cancelEvents = route({
+const cancelEvents = defineRoute({
   method: "POST",
   path: "/api/v1/topics/{topic}/cancel",
   operation: eventOperations.cancelEvents,
   summary: "Cancel the unfinished events that match a selector",
   params: topicParams,
   body: Selector,
-  responses: { 200: jsonResponse("How many were cancelled", Cancelled) },
+  responses: { 200: jsonResponseSpec("How many were cancelled", Cancelled) },
   async handle({ params: { topic }, body }, { events }) {
-    return ok(cancelled(await events.cancelEvents({ topic, ...body })));
+    return okResponse(cancelled(await events.cancelEvents({ topic, ...body })));
   },
 });
 
-const rescheduleEvents = route({
+const rescheduleEvents = defineRoute({
   method: "POST",
   path: "/api/v1/topics/{topic}/reschedule",
   operation: eventOperations.rescheduleEvents,
   summary: "Reschedule the unfinished events that match a selector",
   params: topicParams,
   body: object({ ...selectorFields, ...dueTimeFields("the new due time") }),
-  responses: { 200: jsonResponse("How many were rescheduled", Rescheduled) },
+  responses: { 200: jsonResponseSpec("How many were rescheduled", Rescheduled) },
   async handle({ params: { topic }, body: { at, delayMs, ...selected } }, { events, clock }) {
     const due = newTime({ at, delayMs }, clock);
-    return ok(rescheduled(await events.rescheduleEvents({ topic, ...selected }, due)));
+    return okResponse(rescheduled(await events.rescheduleEvents({ topic, ...selected }, due)));
   },
 });
 
-const listPendingEvents = route({
+const listPendingEvents = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/pending",
   operation: eventOperations.listPending,
@@ -195,21 +197,24 @@ const listPendingEvents = route({
   query: object({
     from: optional(timeSchema("due at or after")),
     to: optional(timeSchema("due before")),
-    limit: optional(pageLimit),
-    after: optional(afterToken),
+    limit: optional(pageLimitSchema),
+    after: optional(afterTokenSchema),
   }),
   responses: {
-    200: jsonResponse("A page", object({ items: eventList, next: optional(nextToken) })),
+    200: jsonResponseSpec(
+      "A page",
+      object({ items: eventListSchema, next: optional(nextTokenSchema) }),
+    ),
   },
   async handle({ params: { topic }, query }, { events }) {
     const { from, to, ...page } = query;
     const times = timesInMs("query", { from, to });
     const { items, ...rest } = await events.listPending({ topic, ...times, ...page });
-    return ok({ items: items.map(storedEventJson), ...rest });
+    return okResponse({ items: items.map(storedEventJson), ...rest });
   },
 });
 
-export const eventRoutes = routeGroup("Events", {
+export const eventRoutes = defineRouteGroup("Events", {
   getEvent,
   getEventState,
   cancelEvent,
@@ -234,8 +239,8 @@ function rescheduled({ changed, ...where }: ChangedEvents): ValueOf<typeof Resch
 }
 
 /** Returns the new due time of a reschedule request, which must have `at` or `delayMs`. */
-function newTime(body: Parameters<typeof dueTime>[0], clock: Clock): number {
-  const at = dueTime(body, { now: clock.now(), field: "body" });
+function newTime(body: Parameters<typeof parseDueTime>[0], clock: Clock): number {
+  const at = parseDueTime(body, { now: clock.now(), field: "body" });
   if (at !== undefined) return at;
   throw invalidField("body.at", undefined, "at or delayMs");
 }

@@ -2,9 +2,9 @@
 import type { GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { timeSchema, toMs, topicName } from "../event-json.ts";
+import { timeSchema, toUnixMs, topicNameSchema } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
   array,
   boolean,
@@ -20,9 +20,13 @@ import type { ValueOf } from "../schema.ts";
 import { groupStatusFields } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 
-export const groupName = string({ description: "Name of the group", minLength: 1, maxLength: 255 });
-const groupParams = object({ group: groupName });
-const params = object({ topic: topicName, group: groupName });
+export const groupNameSchema = string({
+  description: "Name of the group",
+  minLength: 1,
+  maxLength: 255,
+});
+const groupParams = object({ group: groupNameSchema });
+const params = object({ topic: topicNameSchema, group: groupNameSchema });
 
 const limitFields = {
   concurrency: optional(integer({ description: "Events processed at the same time", minimum: 1 })),
@@ -58,7 +62,7 @@ const Limits = object(
   { title: "GroupLimits", description: "A limit that is not set does not apply" },
 );
 
-export const Group = object(
+export const GroupSchema = object(
   {
     group: string(),
     topic: string(),
@@ -81,7 +85,7 @@ export const Group = object(
   },
   { title: "Group" },
 );
-const Groups = object({ groups: array(Group) });
+const Groups = object({ groups: array(GroupSchema) });
 
 const Seek = object({
   partition: optional(integer({ description: "One partition; default all", minimum: 0 })),
@@ -103,99 +107,99 @@ const Seek = object({
   ),
 });
 
-const listGroups = route({
+const listGroups = defineRoute({
   method: "GET",
   path: "/api/v1/groups",
   operation: eventOperations.listGroups,
   summary: "All groups, with an entry for each topic of a group",
-  query: object({ topic: optional(topicName) }),
-  responses: { 200: jsonResponse("The groups", Groups) },
+  query: object({ topic: optional(topicNameSchema) }),
+  responses: { 200: jsonResponseSpec("The groups", Groups) },
   async handle({ query }, backend) {
-    return ok({
+    return okResponse({
       groups: await withStatus(await backend.events.listGroups(query.topic), backend),
     });
   },
 });
 
-const getGroup = route({
+const getGroup = defineRoute({
   method: "GET",
   path: "/api/v1/groups/{group}",
   operation: eventOperations.getGroup,
   summary: "One group, with an entry for each of its topics; empty if there is no such group",
   params: groupParams,
-  responses: { 200: jsonResponse("The group", Groups) },
+  responses: { 200: jsonResponseSpec("The group", Groups) },
   async handle({ params: { group } }, backend) {
-    return ok({ groups: await withStatus(await backend.events.getGroup(group), backend) });
+    return okResponse({ groups: await withStatus(await backend.events.getGroup(group), backend) });
   },
 });
 
-const createGroup = route({
+const createGroup = defineRoute({
   method: "PUT",
   path: "/api/v1/topics/{topic}/groups/{group}",
   operation: eventOperations.createGroup,
   summary: "Create a group that starts at the oldest event; an existing one is kept",
   params,
-  responses: { 200: jsonResponse("The group", Group) },
+  responses: { 200: jsonResponseSpec("The group", GroupSchema) },
   async handle({ params: { topic, group } }, { events }) {
-    return ok(groupJson(await events.createGroup(group, topic)));
+    return okResponse(groupJson(await events.createGroup(group, topic)));
   },
 });
 
-const getTopicGroup = route({
+const getTopicGroup = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/groups/{group}",
   operation: eventOperations.getGroup,
   summary: "The position of a group in a topic",
   params,
-  responses: { 200: jsonResponse("The group", Group) },
+  responses: { 200: jsonResponseSpec("The group", GroupSchema) },
   async handle({ params: { topic, group } }, backend) {
     const all = await backend.events.getGroup(group);
     const [found] = await withStatus(
       all.filter((each) => each.topic === topic),
       backend,
     );
-    if (found !== undefined) return ok(found);
+    if (found !== undefined) return okResponse(found);
     const text = `No group ${JSON.stringify(group)} in topic ${topic}`;
     throw new CronosError("NOT_FOUND", text, { details: { topic, group } });
   },
 });
 
-const deleteGroup = route({
+const deleteGroup = defineRoute({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/groups/{group}",
   operation: eventOperations.deleteGroup,
   summary: "Delete a group's position in a topic",
   params,
-  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { topic, group } }, { events }) {
-    return ok({ deleted: await events.deleteGroup(group, topic) });
+    return okResponse({ deleted: await events.deleteGroup(group, topic) });
   },
 });
 
 function pauseRoute(verb: "pause" | "resume", summary: string) {
-  return route({
+  return defineRoute({
     method: "POST",
     path: `/api/v1/topics/{topic}/groups/{group}/${verb}`,
     operation: eventOperations.pauseGroup,
     summary,
     params,
-    responses: { 200: jsonResponse("The updated group", Group) },
+    responses: { 200: jsonResponseSpec("The updated group", GroupSchema) },
     async handle({ params: { topic, group } }, { events }) {
-      return ok(groupJson(await events.pauseGroup(group, topic, verb === "pause")));
+      return okResponse(groupJson(await events.pauseGroup(group, topic, verb === "pause")));
     },
   });
 }
 
-const limitGroup = route({
+const limitGroup = defineRoute({
   method: "PUT",
   path: "/api/v1/topics/{topic}/groups/{group}/limits",
   operation: eventOperations.limitGroup,
   summary: "Set the limits of a group's rate and concurrency, for all its members together",
   params,
   body: Limits,
-  responses: { 200: jsonResponse("The updated group", Group) },
+  responses: { 200: jsonResponseSpec("The updated group", GroupSchema) },
   async handle({ params: { topic, group }, body }, { events }) {
-    return ok(groupJson(await events.limitGroup(group, topic, body)));
+    return okResponse(groupJson(await events.limitGroup(group, topic, body)));
   },
 });
 
@@ -208,7 +212,7 @@ const BlockedKey = object(
   { title: "BlockedKey" },
 );
 
-const listBlockedKeys = route({
+const listBlockedKeys = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/groups/{group}/blocked-keys",
   operation: eventOperations.listBlockedKeys,
@@ -219,32 +223,32 @@ const listBlockedKeys = route({
     after: optional(string({ description: "The next of the previous page" })),
   }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "A page of keys",
       object({ items: array(BlockedKey), next: optional(string()) }),
     ),
   },
   async handle({ params: name, query }, { events }) {
-    return ok(await events.listBlockedKeys({ ...name, ...query }));
+    return okResponse(await events.listBlockedKeys({ ...name, ...query }));
   },
 });
 
-const seekGroup = route({
+const seekGroup = defineRoute({
   method: "POST",
   path: "/api/v1/topics/{topic}/groups/{group}/seek",
   operation: eventOperations.seekGroup,
   summary: "Move a group to an end, an offset or a due time; its open deliveries become invalid",
   params,
   body: Seek,
-  responses: { 200: jsonResponse("The updated group", Group) },
+  responses: { 200: jsonResponseSpec("The updated group", GroupSchema) },
   async handle({ params: { topic, group }, body }, { events }) {
     const position = seekPosition(body.position);
     const to = { ...(body.partition === undefined ? {} : { partition: body.partition }), position };
-    return ok(groupJson(await events.seekGroup(group, topic, to)));
+    return okResponse(groupJson(await events.seekGroup(group, topic, to)));
   },
 });
 
-export const groupRoutes = routeGroup("Groups", {
+export const groupRoutes = defineRouteGroup("Groups", {
   listGroups,
   getGroup,
   createGroup,
@@ -260,7 +264,7 @@ export const groupRoutes = routeGroup("Groups", {
 function seekPosition(position: ValueOf<typeof Seek>["position"]): SeekPosition {
   if (typeof position === "string") return position;
   if ("offset" in position) return position;
-  return { time: toMs(position.time, "body.position.time") };
+  return { time: toUnixMs(position.time, "body.position.time") };
 }
 
 async function withStatus(groups: readonly GroupInfo[], backend: HttpBackend): Promise<object[]> {
@@ -268,7 +272,7 @@ async function withStatus(groups: readonly GroupInfo[], backend: HttpBackend): P
   return groups.map((group, at) => ({ ...groupJson(group), ...standings?.[at] }));
 }
 
-function groupJson(info: GroupInfo): ValueOf<typeof Group> {
+function groupJson(info: GroupInfo): ValueOf<typeof GroupSchema> {
   return {
     group: info.group,
     topic: info.topic,

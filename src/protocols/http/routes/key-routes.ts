@@ -3,10 +3,10 @@ import { isUtf8 } from "node:buffer";
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
-import { monitorOf } from "../monitor/monitor-of.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { requireMonitor } from "../monitor/monitor-of.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, integer, object, oneOf, optional, string } from "../schema.ts";
-import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
+import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
 
 const ListedKey = object(
   {
@@ -19,31 +19,31 @@ const ListedKey = object(
   { title: "ListedKey" },
 );
 
-const listKeys = route({
+const listKeys = defineRoute({
   method: "GET",
   path: "/api/v1/keys",
   summary: "Keys with a prefix and the levels below it, in byte order; scans for at most 200 ms",
   query: object({
     prefix: optional(string()),
     separator: optional(string({ description: "Separator between levels; default: none" })),
-    limit: optional(pageLimit),
-    after: optional(afterToken),
+    limit: optional(pageLimitSchema),
+    after: optional(afterTokenSchema),
   }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "A page of what the user may read",
       object({
         levels: array(string(), { description: "Prefixes up to and including the next separator" }),
         items: array(ListedKey, { description: "Keys without a further separator" }),
-        next: optional(nextToken),
+        next: optional(nextTokenSchema),
         before: optional(string({ description: "If nothing has the prefix: the key before it" })),
         behind: optional(string({ description: "And the key after it" })),
       }),
     ),
   },
   async handle({ query }, backend) {
-    const { levels, items, before, behind, ...rest } = await monitorOf(backend).keys(query);
-    return ok({
+    const { levels, items, before, behind, ...rest } = await requireMonitor(backend).keys(query);
+    return okResponse({
       levels: levels.map(textOf),
       items: items.map(({ key, ...facts }) => ({ ...keyFields(key), ...facts })),
       ...rest,
@@ -53,7 +53,7 @@ const listKeys = route({
   },
 });
 
-export const keyRoutes = routeGroup("Commands", { listKeys });
+export const keyRoutes = defineRouteGroup("Commands", { listKeys });
 
 function keyFields(key: Key): object {
   const bytes = keyToBytes(key);

@@ -14,7 +14,13 @@ import type { LimitName } from "../../../engine/limits/limit-names.ts";
 import { visibleLimits } from "../../../engine/operations/visible-limits.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { HttpBackend } from "../route.ts";
-import { jsonResponse, limitsPath, ok, route, routeGroup } from "../route.ts";
+import {
+  jsonResponseSpec,
+  limitsPath,
+  okResponse,
+  defineRoute,
+  defineRouteGroup,
+} from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { OptionalSchema } from "../schema.ts";
 
@@ -42,45 +48,45 @@ const valueFields = Object.fromEntries(
   }),
 ) as Record<LimitName, OptionalSchema<number>>;
 
-const listLimits = route({
+const listLimits = defineRoute({
   method: "GET",
   path: limitsPath,
   isUnlimited: true,
   summary: "Limits with their usage and rejections: all, or those that apply to the caller",
-  responses: { 200: jsonResponse("By kind, name and limit", LimitList) },
+  responses: { 200: jsonResponseSpec("By kind, name and limit", LimitList) },
   async handle(_request, { limits, sender, seriesAccess: access }) {
-    if (limits === undefined) return ok({ limits: [] });
-    if (sender === undefined || access === undefined) return ok({ limits: limits.list() });
-    return ok({ limits: visibleLimits(sender, { limits, access }) });
+    if (limits === undefined) return okResponse({ limits: [] });
+    if (sender === undefined || access === undefined) return okResponse({ limits: limits.list() });
+    return okResponse({ limits: visibleLimits(sender, { limits, access }) });
   },
 });
 
-const putLimits = route({
+const putLimits = defineRoute({
   method: "PUT",
   path: `${limitsPath}/{kind}/{name}`,
   isUnlimited: true,
   summary: "Replace the limits of a user, an API key, a namespace or a database",
   params: object(subjectFields),
   body: object(valueFields, { title: "LimitValues", description: "Omitted limits do not apply" }),
-  responses: { 200: jsonResponse("Its limits", LimitList) },
+  responses: { 200: jsonResponseSpec("Its limits", LimitList) },
   async handle({ params, body }, backend) {
-    return ok({ limits: await changeable(backend).set(params, body) });
+    return okResponse({ limits: await changeable(backend).set(params, body) });
   },
 });
 
-const deleteLimits = route({
+const deleteLimits = defineRoute({
   method: "DELETE",
   path: `${limitsPath}/{kind}/{name}`,
   isUnlimited: true,
   summary: "Remove all limits of a user, an API key, a namespace or a database",
   params: object(subjectFields),
-  responses: { 200: jsonResponse("Whether it had any", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it had any", object({ deleted: boolean() })) },
   async handle({ params }, backend) {
-    return ok({ deleted: await changeable(backend).remove(params) });
+    return okResponse({ deleted: await changeable(backend).remove(params) });
   },
 });
 
-export const limitRoutes = routeGroup("Limits", { listLimits, putLimits, deleteLimits });
+export const limitRoutes = defineRouteGroup("Limits", { listLimits, putLimits, deleteLimits });
 
 function changeable({ limits, sender }: HttpBackend): LimitEnforcer {
   if (sender?.account !== undefined)

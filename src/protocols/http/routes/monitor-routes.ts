@@ -2,34 +2,38 @@
  * The read-only routes for monitoring events: the timeline, searches, dead-letter errors and rates.
  */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { deadLetterFields, storedEventFields, topicName } from "../event-json.ts";
+import { deadLetterFields, storedEventFields, topicNameSchema } from "../event-json.ts";
 import {
   contentFilterFields,
   errorFilterFields,
   parseEventFilter,
-  payloadBytesMax,
+  payloadBytesMaxSchema,
   stateField,
   timeRangeFields,
 } from "../monitor/filter-fields.ts";
 import {
   listedEventJson,
   NoticeBody,
-  payloadBytes,
+  payloadSizeSchema,
   searchFields,
   eventStateSchema,
 } from "../monitor/monitor-json.ts";
-import { monitorOf } from "../monitor/monitor-of.ts";
-import { noticeStream } from "../monitor/notice-stream.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { requireMonitor } from "../monitor/monitor-of.ts";
+import { streamTopicActivity } from "../monitor/notice-stream.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
-import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
-import { groupName } from "./group-routes.ts";
+import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import { groupNameSchema } from "./group-routes.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-const scope = { topic: optional(topicName), group: optional(groupName) };
-const page = { limit: optional(pageLimit), after: optional(afterToken), payloadBytesMax };
+const scope = { topic: optional(topicNameSchema), group: optional(groupNameSchema) };
+const page = {
+  limit: optional(pageLimitSchema),
+  after: optional(afterTokenSchema),
+  payloadBytesMax: payloadBytesMaxSchema,
+};
 const bins = optional(
   integer({ description: "Maximum number; default 60", minimum: 1, maximum: 1000 }),
 );
@@ -59,17 +63,17 @@ const Timeline = object({
       exact: boolean({ description: "False if some counts were estimated across adjacent bins" }),
     }),
   ),
-  next: optional(nextToken),
+  next: optional(nextTokenSchema),
   complete: counting,
 });
 
-const getTimeline = route({
+const getTimeline = defineRoute({
   method: "GET",
   path: "/api/v1/timeline",
   operation: eventOperations.listPartitions,
   summary: "How many events are due, waiting, done and dead in each span of time",
   query: object({
-    topic: optional(topicName),
+    topic: optional(topicNameSchema),
     ...timeRangeFields("default 7 days ago to 30 days from now; due"),
     bins,
     scale: optional(
@@ -78,13 +82,13 @@ const getTimeline = route({
     limit: optional(
       integer({ description: "Maximum number of topics; default 100", minimum: 1, maximum: 1000 }),
     ),
-    after: optional(afterToken),
+    after: optional(afterTokenSchema),
   }),
-  responses: { 200: jsonResponse("The bins", Timeline) },
+  responses: { 200: jsonResponseSpec("The bins", Timeline) },
   async handle({ query }, backend) {
     const now = backend.clock.now();
     const { from, to, ...rest } = parseEventFilter(query, "query");
-    const { edges, ...read } = await monitorOf(backend).timeline({
+    const { edges, ...read } = await requireMonitor(backend).timeline({
       bins: 60,
       scale: "linear",
       limit: 100,
@@ -99,21 +103,21 @@ const getTimeline = route({
       const all = Object.fromEntries(binNames.map((name) => [name, sumOf(name)]));
       return { from: edges[bin], to: end, ...all };
     });
-    return ok({ ...read, bins: sums });
+    return okResponse({ ...read, bins: sums });
   },
 });
 
 const FoundEvent = object(
   {
     ...storedEventFields,
-    payloadBytes,
+    payloadBytes: payloadSizeSchema,
     state: eventStateSchema,
     dueAt: integer({ description: "at, or when it was stored if that was later" }),
   },
   { title: "FoundEvent" },
 );
 
-const searchEvents = route({
+const searchEvents = defineRoute({
   method: "GET",
   path: "/api/v1/events",
   operation: eventOperations.replay,
@@ -129,23 +133,25 @@ const searchEvents = route({
     ...page,
   }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "A page",
-      object({ items: array(FoundEvent), next: optional(nextToken), ...searchFields }),
+      object({ items: array(FoundEvent), next: optional(nextTokenSchema), ...searchFields }),
     ),
   },
   async handle({ query }, backend) {
-    const { items, ...rest } = await monitorOf(backend).search(parseEventFilter(query, "query"));
-    return ok({ items: items.map(listedEventJson), ...rest });
+    const { items, ...rest } = await requireMonitor(backend).search(
+      parseEventFilter(query, "query"),
+    );
+    return okResponse({ items: items.map(listedEventJson), ...rest });
   },
 });
 
-const watchTopic = route({
+const watchTopic = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/watch",
   operation: eventOperations.replay,
   summary: "Watch events fire and settle, as Server-Sent Events, without consuming them",
-  params: object({ topic: topicName }),
+  params: object({ topic: topicNameSchema }),
   responses: {
     200: {
       description: "A message for each notice, named by its kind; then `end`",
@@ -153,11 +159,11 @@ const watchTopic = route({
     },
   },
   async handle({ params: { topic } }, backend) {
-    return noticeStream(monitorOf(backend), topic, backend.clock);
+    return streamTopicActivity(requireMonitor(backend), topic, backend.clock);
   },
 });
 
-const searchDeadLetters = route({
+const searchDeadLetters = defineRoute({
   method: "GET",
   path: "/api/v1/dead-letters",
   operation: eventOperations.listDeadLetters,
@@ -172,20 +178,20 @@ const searchDeadLetters = route({
     ...page,
   }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "A page",
       object({
-        items: array(object({ ...deadLetterFields, payloadBytes })),
-        next: optional(nextToken),
+        items: array(object({ ...deadLetterFields, payloadBytes: payloadSizeSchema })),
+        next: optional(nextTokenSchema),
         ...searchFields,
       }),
     ),
   },
   async handle({ query }, backend) {
-    const { items, ...rest } = await monitorOf(backend).deadLetters(
+    const { items, ...rest } = await requireMonitor(backend).deadLetters(
       parseEventFilter(query, "query"),
     );
-    return ok({ items: items.map(listedEventJson), ...rest });
+    return okResponse({ items: items.map(listedEventJson), ...rest });
   },
 });
 
@@ -202,7 +208,7 @@ export const DeadLetterErrorBody = object(
   { title: "DeadLetterError" },
 );
 
-const listDeadLetterErrors = route({
+const listDeadLetterErrors = defineRoute({
   method: "GET",
   path: "/api/v1/dead-letters/errors",
   operation: eventOperations.listDeadLetters,
@@ -210,27 +216,27 @@ const listDeadLetterErrors = route({
   summary: "How many dead letters each error has, the most frequent first",
   query: object(scope),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "At most 1000",
       object({ errors: array(DeadLetterErrorBody), complete: counting }),
     ),
   },
   async handle({ query }, backend) {
-    return ok(await monitorOf(backend).deadErrors(query));
+    return okResponse(await requireMonitor(backend).deadErrors(query));
   },
 });
 
 const perSecond = array(number(), { description: "Events per second" });
 const highest = array(number(), { description: "The maximum of each bin" });
 
-const getRates = route({
+const getRates = defineRoute({
   method: "GET",
   path: "/api/v1/rates",
   operation: eventOperations.listPartitions,
   summary: "Rates and backlog over time, of all topics, a topic or a group",
   query: object({ ...scope, ...timeRangeFields("default the last hour;"), bins }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "A value for each bin",
       object({
         from: integer({ description: "Where the first bin begins" }),
@@ -253,11 +259,11 @@ const getRates = route({
   async handle({ query }, backend) {
     const { from, to = backend.clock.now(), ...rest } = parseEventFilter(query, "query");
     const span = { from: from ?? Math.max(0, to - HOUR_MS), to };
-    return ok(await monitorOf(backend).rates({ bins: 60, ...rest, ...span }));
+    return okResponse(await requireMonitor(backend).rates({ bins: 60, ...rest, ...span }));
   },
 });
 
-export const monitorRoutes = routeGroup("Monitor", {
+export const monitorRoutes = defineRouteGroup("Monitor", {
   getTimeline,
   searchEvents,
   watchTopic,

@@ -5,15 +5,15 @@ import type { RetentionOptions } from "../../../engine/events/retention-api.ts";
 import type { EngineStats } from "../../../engine/common/metrics.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { influxVersion } from "../influx/influx-route.ts";
-import { topicName } from "../event-json.ts";
+import { topicNameSchema } from "../event-json.ts";
 import {
   standaloneClusterView,
-  jsonResponse,
-  noBrokers,
-  ok,
+  jsonResponseSpec,
+  emptyBrokerReport,
+  okResponse,
   throwNotClustered,
-  route,
-  routeGroup,
+  defineRoute,
+  defineRouteGroup,
 } from "../route.ts";
 import { array, boolean, integer, number, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
@@ -37,7 +37,7 @@ const healthy = {
   version: influxVersion,
 };
 
-const getHealth = route({
+const getHealth = defineRoute({
   method: "GET",
   path: "/health",
   summary: "OK once the server has started",
@@ -48,7 +48,7 @@ const getHealth = route({
     },
   },
   async handle({ accept }) {
-    if (accept.includes("application/json")) return ok(healthy);
+    if (accept.includes("application/json")) return okResponse(healthy);
     return { status: 200, body: "OK\n", contentType: "text/plain; charset=utf-8" };
   },
 });
@@ -63,22 +63,22 @@ const getLiveness = {
   summary: "200 as long as the process responds, also during a slow start or stop",
 };
 
-const getReadiness = route({
+const getReadiness = defineRoute({
   method: "GET",
   path: "/health/ready",
   summary: "Whether the server is ready for traffic",
   responses: {
-    200: jsonResponse("It is ready", Ready),
-    503: jsonResponse("It is not: it is stopping, or cannot write", Ready),
+    200: jsonResponseSpec("It is ready", Ready),
+    503: jsonResponseSpec("It is not: it is stopping, or cannot write", Ready),
   },
   async handle(_request, backend) {
     const reason = backend.notReady();
-    if (reason === undefined) return ok({ ready: true });
+    if (reason === undefined) return okResponse({ ready: true });
     return { status: 503, body: { ready: false, reason } };
   },
 });
 
-const getMetrics = route({
+const getMetrics = defineRoute({
   method: "GET",
   path: "/metrics",
   summary: "Metrics as Prometheus text",
@@ -125,22 +125,22 @@ const statsFields = {
   }),
 } as const satisfies Record<keyof EngineStats, Schema<number>>;
 
-const getStats = route({
+const getStats = defineRoute({
   method: "GET",
   path: "/api/v1/stats",
   summary: "Counts and sizes of the stored data",
-  responses: { 200: jsonResponse("Figures", object(statsFields, { title: "Stats" })) },
+  responses: { 200: jsonResponseSpec("Figures", object(statsFields, { title: "Stats" })) },
   async handle(_request, backend) {
-    return ok(await backend.stats.stats());
+    return okResponse(await backend.stats.stats());
   },
 });
 
-const getCluster = route({
+const getCluster = defineRoute({
   method: "GET",
   path: "/api/v1/cluster",
   summary: "The nodes of the cluster: the leader, and the lag of the followers",
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "The cluster as this node sees it; `nodes` is empty if the database is in one process",
       object(
         {
@@ -172,16 +172,16 @@ const getCluster = route({
     ),
   },
   async handle(_request, backend) {
-    return ok(backend.cluster?.() ?? standaloneClusterView);
+    return okResponse(backend.cluster?.() ?? standaloneClusterView);
   },
 });
 
-const getClusterBrokers = route({
+const getClusterBrokers = defineRoute({
   method: "GET",
   path: "/api/v1/cluster/brokers",
   summary: "The NATS servers that keep the log of a cluster, with configuration warnings",
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "Each server is asked for this",
       object(
         {
@@ -213,8 +213,8 @@ const getClusterBrokers = route({
     ),
   },
   async handle(_request, backend) {
-    const { servers, streams, findings } = (await backend.brokers?.()) ?? noBrokers;
-    return ok({
+    const { servers, streams, findings } = (await backend.brokers?.()) ?? emptyBrokerReport;
+    return okResponse({
       servers: servers.map(({ address, says, problem }) => {
         return { address, version: says?.version, problem };
       }),
@@ -227,7 +227,7 @@ const getClusterBrokers = route({
   },
 });
 
-const transferLeadership = route({
+const transferLeadership = defineRoute({
   method: "POST",
   path: "/api/v1/cluster/transfer",
   summary: "Transfer leadership to another node",
@@ -235,21 +235,21 @@ const transferLeadership = route({
     to: optional(string({ description: "Default: the follower that is most up to date" })),
   }),
   isBodyOptional: true,
-  responses: { 200: jsonResponse("The new leader", object({ leader: string() })) },
+  responses: { 200: jsonResponseSpec("The new leader", object({ leader: string() })) },
   async handle({ body }, backend) {
     if (backend.transfer === undefined) return throwNotClustered();
-    return ok({ leader: await backend.transfer(body.to) });
+    return okResponse({ leader: await backend.transfer(body.to) });
   },
 });
 
-const verifyReplicas = route({
+const verifyReplicas = defineRoute({
   method: "POST",
   path: "/api/v1/cluster/verify",
   summary: "Compare the rows of all nodes",
   body: object({ after: optional(string({ description: "`next` of the previous response" })) }),
   isBodyOptional: true,
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "What was found in about a second; `next` is absent at the end",
       object({
         rows: integer(),
@@ -260,18 +260,18 @@ const verifyReplicas = route({
     ),
   },
   async handle({ body }, backend) {
-    return ok(await (backend.verify ?? throwNotClustered)(body.after));
+    return okResponse(await (backend.verify ?? throwNotClustered)(body.after));
   },
 });
 
-const getSchedulerStatus = route({
+const getSchedulerStatus = defineRoute({
   method: "GET",
   path: "/api/v1/scheduler",
   operation: eventOperations.schedulerStatus,
   summary: "Waiting events, and the delay of first deliveries since the start",
   query: object({ partition: optional(integer({ minimum: 0 })) }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "The scheduler",
       object({
         pending: integer({ description: "Not yet due" }),
@@ -282,18 +282,18 @@ const getSchedulerStatus = route({
     ),
   },
   async handle({ query }, { events }) {
-    return ok(await events.schedulerStatus(query.partition));
+    return okResponse(await events.schedulerStatus(query.partition));
   },
 });
 
-const runRetention = route({
+const runRetention = defineRoute({
   method: "POST",
   path: "/api/v1/retention",
   operation: eventOperations.runRetention,
   summary: "Remove old events now, except those that are not fired or not acknowledged",
   body: object(
     {
-      topic: optional(topicName),
+      topic: optional(topicNameSchema),
       partition: optional(integer({ minimum: 0 })),
       maxAgeMs: optional(integer({ minimum: 0 })),
       maxBytes: optional(integer({ minimum: 0 })),
@@ -303,7 +303,7 @@ const runRetention = route({
   ),
   isBodyOptional: true,
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "What was removed, and what could not be",
       object({
         eventsRemoved: integer(),
@@ -318,13 +318,13 @@ const runRetention = route({
   },
   async handle({ body }, { events }) {
     const options: RetentionOptions = body;
-    return ok(await events.runRetention(options));
+    return okResponse(await events.runRetention(options));
   },
 });
 
 const shardEnds = /^[1-9]\d?:\d{1,15}:\d{1,10}(?:,[1-9]\d?:\d{1,15}:\d{1,10})*$/;
 
-const getBackup = route({
+const getBackup = defineRoute({
   method: "GET",
   path: "/api/v1/backup",
   summary: "A backup of the whole database in one file, for `cronosdb restore`",
@@ -366,9 +366,9 @@ const getBackup = route({
   },
 });
 
-export const probeRoutes = routeGroup("Operation", { getHealth, getLiveness, getReadiness });
+export const probeRoutes = defineRouteGroup("Operation", { getHealth, getLiveness, getReadiness });
 
-export const operatorRoutes = routeGroup("Operation", {
+export const operatorRoutes = defineRouteGroup("Operation", {
   getMetrics,
   getStats,
   getCluster,

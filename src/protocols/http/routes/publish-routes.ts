@@ -2,9 +2,9 @@
 import { forEachInTimeSlices } from "../../../engine/common/in-slices.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
-import { BatchInputs } from "../batch-inputs.ts";
-import { eventInput, EventBody, topicName } from "../event-json.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { ValidatedEventBatch } from "../batch-inputs.ts";
+import { eventInputFromBody, EventBody, topicNameSchema } from "../event-json.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
   array,
   boolean,
@@ -14,7 +14,7 @@ import {
   oneOf,
   optional,
   string,
-  unchecked,
+  withoutValidation,
 } from "../schema.ts";
 
 /**
@@ -25,7 +25,7 @@ export const publishBytesMax = 8 * 1024 * 1024;
 const batchBytesMax = 32 * 1024 * 1024;
 const batchEventsMax = 10_000;
 
-const params = object({ topic: topicName });
+const params = object({ topic: topicNameSchema });
 const allowDuplicate = boolean({ description: "Store it even if its id was published before" });
 
 const replace = either(boolean(), oneOf(["unless-running"]), {
@@ -86,7 +86,7 @@ const BatchReceipt = object(
   { title: "BatchReceipt" },
 );
 
-const publishEvent = route({
+const publishEvent = defineRoute({
   method: "POST",
   path: "/api/v1/topics/{topic}/events",
   operation: eventOperations.publish,
@@ -96,39 +96,39 @@ const publishEvent = route({
   body: EventBody,
   bodyBytesMax: publishBytesMax,
   responses: {
-    200: jsonResponse("The id was published before: nothing was stored", Receipt),
-    201: jsonResponse("Stored", Receipt),
+    200: jsonResponseSpec("The id was published before: nothing was stored", Receipt),
+    201: jsonResponseSpec("Stored", Receipt),
   },
   async handle({ params: { topic }, query, body }, backend) {
     const { events, clock } = backend;
-    const event = eventInput(body, { topic, now: clock.now(), field: "body" });
+    const event = eventInputFromBody(body, { topic, now: clock.now(), field: "body" });
     admitEvents(backend, 1);
     const receipt = await events.publish(event, query);
     return { status: receipt.duplicate ? 200 : 201, body: receipt };
   },
 });
 
-const publishEvents = route({
+const publishEvents = defineRoute({
   method: "POST",
   path: "/api/v1/topics/{topic}/events/batch",
   operation: eventOperations.publish,
   summary: "Publish many events at once; a rejected one does not affect the others",
   params,
   body: object({
-    events: array(unchecked(EventBody), { minItems: 1, maxItems: batchEventsMax }),
+    events: array(withoutValidation(EventBody), { minItems: 1, maxItems: batchEventsMax }),
     ...optionFields,
   }),
   bodyBytesMax: batchBytesMax,
-  responses: { 200: jsonResponse("The result", BatchReceipt) },
+  responses: { 200: jsonResponseSpec("The result", BatchReceipt) },
   async handle({ params: { topic }, body, checkOf }, backend) {
     const { events, clock } = backend;
     const { events: batch, ...given } = body;
     admitEvents(backend, batch.length);
-    const inputs = new BatchInputs({ topic, now: clock.now(), check: checkOf(EventBody) });
+    const inputs = new ValidatedEventBatch({ topic, now: clock.now(), check: checkOf(EventBody) });
     await forEachInTimeSlices(batch, (event) => inputs.add(event), clock);
     const options = { allowDuplicate: false, replace: false, ...given };
-    return ok(inputs.receipt(await events.publishBatch(inputs.valid, options)));
+    return okResponse(inputs.receipt(await events.publishBatch(inputs.valid, options)));
   },
 });
 
-export const publishRoutes = routeGroup("Publish", { publishEvent, publishEvents });
+export const publishRoutes = defineRouteGroup("Publish", { publishEvent, publishEvents });

@@ -2,17 +2,23 @@
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { ndjsonContentType } from "../documents/document-stream.ts";
-import { eventList, StoredEventBody, timeSchema, timesInMs, topicName } from "../event-json.ts";
+import {
+  eventListSchema,
+  StoredEventBody,
+  timeSchema,
+  timesInMs,
+  topicNameSchema,
+} from "../event-json.ts";
 import { jsonFormat, ndjsonFormat, replayStream } from "../event-stream.ts";
-import { route, routeGroup } from "../route.ts";
+import { defineRoute, defineRouteGroup } from "../route.ts";
 import { integer, number, object, oneOf, optional } from "../schema.ts";
 
-const replayEvents = route({
+const replayEvents = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/replay",
   operation: eventOperations.replay,
   summary: "Stored events, fired or not, by schedule time, as a stream of any length",
-  params: object({ topic: topicName }),
+  params: object({ topic: topicNameSchema }),
   query: object({
     format: optional(
       oneOf(["json", "ndjson"], { description: "Default: as the Accept header says, else json" }),
@@ -28,7 +34,7 @@ const replayEvents = route({
     200: {
       description: "The events; one per line in NDJSON",
       content: {
-        "application/json": object({ events: eventList }).json,
+        "application/json": object({ events: eventListSchema }).json,
         [ndjsonContentType]: StoredEventBody.json,
       },
     },
@@ -50,4 +56,4 @@ const replayEvents = route({
   },
 });
 
-export const replayRoutes = routeGroup("Replay", { replayEvents });
+export const replayRoutes = defineRouteGroup("Replay", { replayEvents });

@@ -3,10 +3,10 @@ import { CronosError } from "../../../base/errors.ts";
 import { unknownBatchError } from "../../../engine/events/batch-queries.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { eventId, eventIdCharsMax, topicName } from "../event-json.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { eventIdSchema, eventIdCharsMax, topicNameSchema } from "../event-json.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, either, integer, number, object, oneOf, optional, string } from "../schema.ts";
-import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
+import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
 
 const batchParams = object({
   id: string({ description: "Id of the batch", minLength: 1, maxLength: eventIdCharsMax }),
@@ -41,7 +41,7 @@ const Retry = object({
 });
 
 const FailurePolicy = object(
-  { retry: optional(Retry), deadLetterTopic: optional(topicName) },
+  { retry: optional(Retry), deadLetterTopic: optional(topicNameSchema) },
   { title: "FailurePolicy" },
 );
 
@@ -70,12 +70,12 @@ const BatchChild = object(
   { title: "BatchChild" },
 );
 
-const getEventResult = route({
+const getEventResult = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}/result",
   operation: eventOperations.result,
   summary: "The result, progress or final error of an event; can wait for the event to finish",
-  params: object({ topic: topicName, id: eventId }),
+  params: object({ topic: topicNameSchema, id: eventIdSchema }),
   query: object({
     waitMs: optional(
       integer({
@@ -88,60 +88,65 @@ const getEventResult = route({
       integer({ description: "Also stop waiting when updates differs from this", minimum: 0 }),
     ),
   }),
-  responses: { 200: jsonResponse("The state of the event at the end of the wait", EventResult) },
+  responses: {
+    200: jsonResponseSpec("The state of the event at the end of the wait", EventResult),
+  },
   async handle({ params: { topic, id }, query, waitSignal }, { events }) {
     const signal = (query.waitMs ?? 0) > 0 ? waitSignal() : undefined;
     const found = await events.result(topic, id, { ...query, signal });
-    if (found !== undefined) return ok(found);
+    if (found !== undefined) return okResponse(found);
     const text = `Event ${JSON.stringify(id)} of topic ${topic} is unknown, cancelled or expired`;
     throw new CronosError("NOT_FOUND", text, { details: { topic, id } });
   },
 });
 
-const setFailurePolicy = route({
+const setFailurePolicy = defineRoute({
   method: "PUT",
   path: "/api/v1/topics/{topic}/failure-policy",
   operation: eventOperations.setFailurePolicy,
   summary: "Replace the retry policy and the dead-letter topic of a topic",
-  params: object({ topic: topicName }),
+  params: object({ topic: topicNameSchema }),
   body: FailurePolicy,
-  responses: { 200: jsonResponse("The new policy", FailurePolicy) },
+  responses: { 200: jsonResponseSpec("The new policy", FailurePolicy) },
   async handle({ params: { topic }, body }, { events }) {
     await events.setFailurePolicy(topic, body);
-    return ok(body);
+    return okResponse(body);
   },
 });
 
-const getBatch = route({
+const getBatch = defineRoute({
   method: "GET",
   path: "/api/v1/batches/{id}",
   operation: eventOperations.getBatch,
   summary: "How many children of a batch are done, dead and cancelled",
   params: batchParams,
-  responses: { 200: jsonResponse("The batch", Batch) },
+  responses: { 200: jsonResponseSpec("The batch", Batch) },
   async handle({ params: { id } }, { events }) {
     const batch = await events.getBatch(id);
     if (batch === undefined) throw unknownBatchError(id);
-    return ok(batch);
+    return okResponse(batch);
   },
 });
 
-const listBatchChildren = route({
+const listBatchChildren = defineRoute({
   method: "GET",
   path: "/api/v1/batches/{id}/children",
   operation: eventOperations.listBatchChildren,
   summary: "The children of a batch with their results, in their original order",
   params: batchParams,
-  query: object({ limit: optional(pageLimit), after: optional(afterToken) }),
+  query: object({ limit: optional(pageLimitSchema), after: optional(afterTokenSchema) }),
   responses: {
-    200: jsonResponse("A page", object({ items: array(BatchChild), next: optional(nextToken) })),
+    200: jsonResponseSpec(
+      "A page",
+      object({ items: array(BatchChild), next: optional(nextTokenSchema) }),
+    ),
   },
   async handle({ params: { id }, query }, { events }) {
-    return ok(await events.listBatchChildren({ id, ...query }));
+    return okResponse(await events.listBatchChildren({ id, ...query }));
   },
 });
 
-export const resultRoutes = routeGroup("Results", {
+export const resultRoutes = defineRouteGroup("Results", {
   getEventResult,
   setFailurePolicy,
   getBatch,

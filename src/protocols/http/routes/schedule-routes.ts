@@ -8,22 +8,22 @@ import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
 import { scheduleRunOutcomes } from "../../../models/events/schedules/past-runs.ts";
 import { SCHEDULE_NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import {
-  cronExpression,
+  cronExpressionSchema,
   payloadOf,
   ScheduleBody,
   scheduleJson,
   StoredScheduleBody,
   timeSchema,
   timesInMs,
-  topicName,
+  topicNameSchema,
 } from "../event-json.ts";
 import { parseEventFilter, timeRangeFields } from "../monitor/filter-fields.ts";
-import { findMonitor, monitorOf } from "../monitor/monitor-of.ts";
+import { findMonitor, requireMonitor } from "../monitor/monitor-of.ts";
 import type { HttpBackend, RouteResult } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
-import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
+import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
 import { publishBytesMax, receiptFields } from "./publish-routes.ts";
 
 const DAY_MS = 86_400_000;
@@ -33,18 +33,18 @@ const scheduleName = string({
   minLength: 1,
   maxLength: SCHEDULE_NAME_CHARACTERS_MAX,
 });
-const params = object({ topic: topicName, name: scheduleName });
+const params = object({ topic: topicNameSchema, name: scheduleName });
 const search = optional(
   string({ description: "Text in the name or the topic, in any letter case", maxLength: 1000 }),
 );
 const Schedules = object({
   schedules: array(StoredScheduleBody),
-  next: optional(nextToken),
+  next: optional(nextTokenSchema),
   total: optional(integer({ description: "Total of all pages; with search, limit or after" })),
 });
 const RunReceipt = object({ id: string(), ...receiptFields }, { title: "RunReceipt" });
 
-const putSchedule = route({
+const putSchedule = defineRoute({
   method: "PUT",
   path: "/api/v1/topics/{topic}/schedules/{name}",
   operation: eventOperations.schedule,
@@ -52,7 +52,7 @@ const putSchedule = route({
   params,
   body: ScheduleBody,
   bodyBytesMax: publishBytesMax,
-  responses: { 200: jsonResponse("The schedule with its next run", StoredScheduleBody) },
+  responses: { 200: jsonResponseSpec("The schedule with its next run", StoredScheduleBody) },
   async handle({ params: { topic, name }, body }, backend) {
     return scheduleResponse(
       await backend.events.schedule(scheduleInput(topic, name, body)),
@@ -61,25 +61,25 @@ const putSchedule = route({
   },
 });
 
-const listSchedules = route({
+const listSchedules = defineRoute({
   method: "GET",
   path: "/api/v1/schedules",
   operation: eventOperations.listSchedules,
   summary: "All recurring schedules, or those of a topic; in pages with search, limit or after",
   query: object({
-    topic: optional(topicName),
+    topic: optional(topicNameSchema),
     search,
-    limit: optional(pageLimit),
-    after: optional(afterToken),
+    limit: optional(pageLimitSchema),
+    after: optional(afterTokenSchema),
   }),
-  responses: { 200: jsonResponse("The schedules", Schedules) },
+  responses: { 200: jsonResponseSpec("The schedules", Schedules) },
   async handle({ query }, backend) {
     if (Object.keys(query).every((name) => name === "topic")) {
       const all = await backend.events.listSchedules(query.topic);
-      return ok({ schedules: await schedulesJson(all, backend) });
+      return okResponse({ schedules: await schedulesJson(all, backend) });
     }
-    const page = await monitorOf(backend).schedules(query);
-    return ok({ ...page, schedules: page.schedules.map(scheduleJson) });
+    const page = await requireMonitor(backend).schedules(query);
+    return okResponse({ ...page, schedules: page.schedules.map(scheduleJson) });
   },
 });
 
@@ -107,14 +107,14 @@ const ScheduleRuns = object(
   { title: "ScheduleRuns" },
 );
 
-const listScheduleRuns = route({
+const listScheduleRuns = defineRoute({
   method: "GET",
   path: "/api/v1/schedules/runs",
   operation: eventOperations.listSchedules,
   summary: "The runs of schedules: on time, late, missed, skipped, refused and planned",
   query: object({
     ...timeRangeFields("default a day before and after now;"),
-    topic: optional(topicName),
+    topic: optional(topicNameSchema),
     name: optional(scheduleName),
     search,
     limit: optional(
@@ -122,19 +122,19 @@ const listScheduleRuns = route({
         description: `Maximum number of schedules; at most ${SCHEDULES_PER_RUNS_PAGE_MAX} are returned`,
       }),
     ),
-    after: optional(afterToken),
+    after: optional(afterTokenSchema),
   }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "A page, in the order of topic and name",
-      object({ schedules: array(ScheduleRuns), next: optional(nextToken), total: integer() }),
+      object({ schedules: array(ScheduleRuns), next: optional(nextTokenSchema), total: integer() }),
     ),
   },
   async handle({ query }, backend) {
     const now = backend.clock.now();
     const { from, to, ...rest } = parseEventFilter(query, "query");
-    return ok(
-      await monitorOf(backend).runs({
+    return okResponse(
+      await requireMonitor(backend).runs({
         ...rest,
         from: from ?? Math.max(0, Math.min(now, to ?? now) - DAY_MS),
         to: to ?? Math.max(now, from ?? now) + DAY_MS,
@@ -143,35 +143,35 @@ const listScheduleRuns = route({
   },
 });
 
-const previewSchedule = route({
+const previewSchedule = defineRoute({
   method: "GET",
   path: "/api/v1/schedules/preview",
   operation: eventOperations.previewSchedule,
   summary: "The next run times of a cron line, without storing anything",
   query: object({
-    cron: cronExpression,
+    cron: cronExpressionSchema,
     timeZone: optional(string({ description: "IANA time zone; default UTC" })),
     count: optional(integer({ description: "Default 10", minimum: 1, maximum: PREVIEW_COUNT_MAX })),
     from: optional(timeSchema("run times after it; default now")),
     startAt: optional(timeSchema("no run before")),
     endAt: optional(timeSchema("no run at or after")),
   }),
-  responses: { 200: jsonResponse("Unix ms", object({ instants: array(integer()) })) },
+  responses: { 200: jsonResponseSpec("Unix ms", object({ instants: array(integer()) })) },
   async handle({ query: { count, from, startAt, endAt, ...line } }, { events }) {
     const input = { ...line, ...timesInMs("query", { startAt, endAt }) };
     const options = { ...withoutUndefined({ count }), ...timesInMs("query", { from }) };
-    return ok({ instants: await events.previewSchedule(input, options) });
+    return okResponse({ instants: await events.previewSchedule(input, options) });
   },
 });
 
 function pauseRoute(verb: "pause" | "resume", summary: string) {
-  return route({
+  return defineRoute({
     method: "POST",
     path: `/api/v1/topics/{topic}/schedules/{name}/${verb}`,
     operation: eventOperations.pauseSchedule,
     summary,
     params,
-    responses: { 200: jsonResponse("The schedule", StoredScheduleBody) },
+    responses: { 200: jsonResponseSpec("The schedule", StoredScheduleBody) },
     async handle({ params: { topic, name } }, backend) {
       return scheduleResponse(
         await backend.events.pauseSchedule(topic, name, verb === "pause"),
@@ -181,32 +181,32 @@ function pauseRoute(verb: "pause" | "resume", summary: string) {
   });
 }
 
-const runSchedule = route({
+const runSchedule = defineRoute({
   method: "POST",
   path: "/api/v1/topics/{topic}/schedules/{name}/run",
   operation: eventOperations.runSchedule,
   summary: "Publish one run now, regardless of the cron line or a pause",
   params,
-  responses: { 201: jsonResponse("Partition and offset of the run's event", RunReceipt) },
+  responses: { 201: jsonResponseSpec("Partition and offset of the run's event", RunReceipt) },
   async handle({ params: { topic, name } }, backend) {
     admitEvents(backend, 1);
     return { status: 201, body: await backend.events.runSchedule(topic, name) };
   },
 });
 
-const deleteSchedule = route({
+const deleteSchedule = defineRoute({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/schedules/{name}",
   operation: eventOperations.deleteSchedule,
   summary: "Remove a schedule; its events that are already stored remain",
   params,
-  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { topic, name } }, { events }) {
-    return ok({ deleted: await events.deleteSchedule(topic, name) });
+    return okResponse({ deleted: await events.deleteSchedule(topic, name) });
   },
 });
 
-export const scheduleRoutes = routeGroup("Schedules", {
+export const scheduleRoutes = defineRouteGroup("Schedules", {
   putSchedule,
   listSchedules,
   listScheduleRuns,
@@ -227,7 +227,7 @@ async function schedulesJson(
 
 async function scheduleResponse(schedule: Schedule, backend: HttpBackend): Promise<RouteResult> {
   const [body = {}] = await schedulesJson([schedule], backend);
-  return ok(body);
+  return okResponse(body);
 }
 
 function scheduleInput(

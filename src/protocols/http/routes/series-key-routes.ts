@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { HttpBackend } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const database = string({ description: "Name of the database of time series" });
@@ -25,13 +25,13 @@ const KeyInfo = object(
 
 const path = "/api/v1/series/databases/{database}/keys";
 
-const createSeriesKey = route({
+const createSeriesKey = defineRoute({
   method: "POST",
   path,
   summary: "Create an API key",
   params: object({ database }),
   body: NewKey,
-  responses: { 201: jsonResponse("The key", CreatedKey) },
+  responses: { 201: jsonResponseSpec("The key", CreatedKey) },
   async handle({ params, body }, backend) {
     const { name, access: granted, pattern: limit } = body;
     const key = await keysOf(backend).create({
@@ -44,13 +44,13 @@ const createSeriesKey = route({
   },
 });
 
-const listSeriesKeys = route({
+const listSeriesKeys = defineRoute({
   method: "GET",
   path,
   summary: "The API keys of a database, without the keys themselves",
   params: object({ database }),
   responses: {
-    200: jsonResponse("In the order of their creation", object({ keys: array(KeyInfo) })),
+    200: jsonResponseSpec("In the order of their creation", object({ keys: array(KeyInfo) })),
   },
   async handle({ params }, backend) {
     const keys = keysOf(backend)
@@ -58,23 +58,23 @@ const listSeriesKeys = route({
       .map(({ created, ...key }) => {
         return { ...key, access: key.access === "READ" ? "read" : "write", createdAt: created };
       });
-    return ok({ keys });
+    return okResponse({ keys });
   },
 });
 
-const revokeSeriesKey = route({
+const revokeSeriesKey = defineRoute({
   method: "DELETE",
   path: `${path}/{name}`,
   summary: "Revoke an API key, from the next request on",
   params: object({ database, name: string() }),
-  responses: { 200: jsonResponse("It existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("It existed", object({ deleted: boolean() })) },
   async handle({ params }, backend) {
     await keysOf(backend).drop(params.database, params.name);
-    return ok({ deleted: true });
+    return okResponse({ deleted: true });
   },
 });
 
-export const seriesKeyRoutes = routeGroup("Time series", {
+export const seriesKeyRoutes = defineRouteGroup("Time series", {
   createSeriesKey,
   listSeriesKeys,
   revokeSeriesKey,

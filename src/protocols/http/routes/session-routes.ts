@@ -8,11 +8,11 @@ import {
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { LOGIN_TTL_MS } from "../../../engine/auth/logins.ts";
 import type { Users } from "../../../engine/auth/users.ts";
-import { describeSession, Session } from "../console/describe-session.ts";
-import { cookieHeader, cookieName, sessionCookies } from "../console/session-cookie.ts";
+import { describeSession, SessionSchema } from "../console/describe-session.ts";
+import { formatSetCookie, cookieName, parseSessionCookies } from "../console/session-cookie.ts";
 import { crossSiteError } from "../cross-origin.ts";
 import type { BrowserInfo, HttpBackend, RouteResult } from "../route.ts";
-import { jsonResponse, route, routeGroup, sessionPath as path } from "../route.ts";
+import { jsonResponseSpec, defineRoute, defineRouteGroup, sessionPath as path } from "../route.ts";
 import { boolean, object, optional, string } from "../schema.ts";
 
 const BODY_BYTES_MAX = 64 * 1024;
@@ -22,13 +22,16 @@ const query = object({
   namespace: optional(string({ description: "Default: the user's home", maxLength: 4096 })),
 });
 
-const getSession = route({
+const getSession = defineRoute({
   method: "GET",
   path,
   summary: "Who is logged in, and what that user may do; it needs no login itself",
   query,
   responses: {
-    200: jsonResponse("The session of the cookie, or of the request's credentials", Session),
+    200: jsonResponseSpec(
+      "The session of the cookie, or of the request's credentials",
+      SessionSchema,
+    ),
   },
   async handle({ query: { namespace }, address }, backend) {
     const { users, browser } = partsOf(backend);
@@ -44,14 +47,14 @@ const getSession = route({
   },
 });
 
-const createSession = route({
+const createSession = defineRoute({
   method: "POST",
   path,
   summary: "Log in for 24 hours; the response sets a cookie",
   query,
   body: object({ user: string(), password: string() }),
   bodyBytesMax: BODY_BYTES_MAX,
-  responses: { 200: jsonResponse("The new session", Session) },
+  responses: { 200: jsonResponseSpec("The new session", SessionSchema) },
   async handle({ query: { namespace }, body, address }, backend) {
     const { users, browser } = partsOf(backend);
     const { headers, isSecure, isReadOnly } = browser;
@@ -75,18 +78,20 @@ const createSession = route({
     const cookie = { name: cookieName(page?.host ?? headers.host ?? ""), token };
     const cookies = [
       ...removed.filter((each) => !each.startsWith(`${cookie.name}=`)),
-      cookieHeader(cookie, { seconds: LOGIN_TTL_MS / 1000, isSecure }),
+      formatSetCookie(cookie, { seconds: LOGIN_TTL_MS / 1000, isSecure }),
     ];
     const visitor = { account, namespace, isReadOnly, expiresAt };
     return answer(await describeSession(visitor, backend, browser.routes), cookies);
   },
 });
 
-const deleteSession = route({
+const deleteSession = defineRoute({
   method: "DELETE",
   path,
   summary: "Log out",
-  responses: { 200: jsonResponse("Whether there was a session", object({ deleted: boolean() })) },
+  responses: {
+    200: jsonResponseSpec("Whether there was a session", object({ deleted: boolean() })),
+  },
   async handle(_request, backend) {
     const { users, browser } = partsOf(backend);
     if (browser.isOfOtherSite) throw crossSiteError(browser.headers, "log out");
@@ -95,7 +100,11 @@ const deleteSession = route({
   },
 });
 
-export const sessionRoutes = routeGroup("Session", { getSession, createSession, deleteSession });
+export const sessionRoutes = defineRouteGroup("Session", {
+  getSession,
+  createSession,
+  deleteSession,
+});
 
 /**
  * Ends the request's sessions, and returns the Set-Cookie values that delete their cookies. Cookies
@@ -105,9 +114,9 @@ async function endSessions(
   { logins }: Users,
   { headers, isSecure }: BrowserInfo,
 ): Promise<string[]> {
-  const own = sessionCookies(headers.cookie).filter(({ token }) => logins.find(token));
+  const own = parseSessionCookies(headers.cookie).filter(({ token }) => logins.find(token));
   await Promise.all(own.map(({ token }) => logins.end(token)));
-  return own.map(({ name }) => cookieHeader({ name, token: "" }, { seconds: 0, isSecure }));
+  return own.map(({ name }) => formatSetCookie({ name, token: "" }, { seconds: 0, isSecure }));
 }
 
 function answer(body: object, cookies: readonly string[]): RouteResult {

@@ -10,7 +10,7 @@ import type { BucketMoveRequest } from "../../../sharding/documents/sharded-docu
 import type { ShardPlanChange, TopicMoveRequest } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, RouteResult } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
 
 const shard = integer({ minimum: 0, maximum: SHARDS_MAX - 1 });
@@ -49,22 +49,26 @@ const Shards = object(
   { title: "Shards" },
 );
 const responses = {
-  200: jsonResponse("The change is stored and continues in the background", Shards),
+  200: jsonResponseSpec("The change is stored and continues in the background", Shards),
 };
 
-const getShards = route({
+const getShards = defineRoute({
   method: "GET",
   path: "/api/v1/shards",
   summary: "The shards: their slots, sizes and leaders",
-  responses: { 200: jsonResponse("`shards` is empty if the server runs as one process", Shards) },
+  responses: {
+    200: jsonResponseSpec("`shards` is empty if the server runs as one process", Shards),
+  },
   async handle(_request, { caller, shards }) {
     if (caller?.account !== undefined)
       requireAccess(caller.account, serverStatisticsAccessRequest());
-    return ok((await shards?.status()) ?? { isMoving: false, drainedNodes: [], shards: [] });
+    return okResponse(
+      (await shards?.status()) ?? { isMoving: false, drainedNodes: [], shards: [] },
+    );
   },
 });
 
-const addShards = route({
+const addShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/add",
   summary: "Add shards, or let a drained node lead again",
@@ -82,7 +86,7 @@ const addShards = route({
   },
 });
 
-const drainShards = route({
+const drainShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/drain",
   summary: "Move the slots of a shard, or the shards of a node, to the others",
@@ -100,7 +104,7 @@ const drainShards = route({
 const bucketName = string({ maxLength: 1024 });
 const namespaceName = string({ description: "Default: global", maxLength: 1024 });
 
-const moveShards = route({
+const moveShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/move",
   summary: "Move slots, a topic or a bucket to a shard, or a shard to a node",
@@ -137,7 +141,7 @@ const moveShards = route({
   },
 });
 
-const divideBucket = route({
+const divideBucket = defineRoute({
   method: "POST",
   path: "/api/v1/shards/divide",
   summary: "Divide a bucket among all shards by the hash of a key",
@@ -153,7 +157,7 @@ const divideBucket = route({
   },
 });
 
-const rebalanceShards = route({
+const rebalanceShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/rebalance",
   summary: "Balance slots across shards, and shards across nodes",
@@ -161,7 +165,7 @@ const rebalanceShards = route({
   handle: (_request, backend) => change(backend, () => ({ kind: "rebalance" })),
 });
 
-const setReplicas = route({
+const setReplicas = defineRoute({
   method: "POST",
   path: "/api/v1/shards/replicas",
   summary: "Set how many nodes store each shard",
@@ -178,7 +182,7 @@ const setReplicas = route({
   },
 });
 
-export const shardRoutes = routeGroup("Operation", {
+export const shardRoutes = defineRouteGroup("Operation", {
   getShards,
   addShards,
   drainShards,
@@ -198,7 +202,7 @@ async function change(
     throw new CronosError("NOT_FOUND", `The server runs as one process with one shard: ${way}`);
   }
   await shards.change(wanted());
-  return ok(await shards.status());
+  return okResponse(await shards.status());
 }
 
 function oneOf(one: string, other: string): never {

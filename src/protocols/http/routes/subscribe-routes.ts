@@ -12,15 +12,15 @@ import {
   eventOperations,
 } from "../../../engine/operations/event-operations.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../../models/events/results/result-row.ts";
-import { DeliveryBody, topicName } from "../event-json.ts";
+import { DeliveryBody, topicNameSchema } from "../event-json.ts";
 import { toPayloadText } from "../json-payload.ts";
 import { SubscriptionStream } from "../subscription-stream.ts";
-import { groupName } from "./group-routes.ts";
+import { groupNameSchema } from "./group-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 import type { HttpBackend } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
-  anything,
+  anyJsonValue,
   array,
   boolean,
   either,
@@ -44,7 +44,9 @@ const waitMs = (description: string) => {
 };
 
 const textOrJson = (description: string) => {
-  return anything({ description: `${description}. A value that is not text is stored as JSON` });
+  return anyJsonValue({
+    description: `${description}. A value that is not text is stored as JSON`,
+  });
 };
 
 const Settled = object({
@@ -53,14 +55,14 @@ const Settled = object({
   }),
 });
 
-const subscribe = route({
+const subscribe = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/subscribe",
   operation: eventOperations.subscribe,
   summary: "Due events as Server-Sent Events, until the client disconnects",
-  params: object({ topic: topicName }),
+  params: object({ topic: topicNameSchema }),
   query: object({
-    group: optional(groupName),
+    group: optional(groupNameSchema),
     partition: optional(integer({ description: "One partition; default all", minimum: 0 })),
     from: optional(
       either(oneOf(["earliest", "latest"]), integer({ minimum: 0 }), {
@@ -122,7 +124,7 @@ async function open(
   }
 }
 
-const acknowledgeDelivery = route({
+const acknowledgeDelivery = defineRoute({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/ack",
   operation: deliveryOperations.ack,
@@ -131,16 +133,16 @@ const acknowledgeDelivery = route({
   body: object({ result: optional(textOrJson("The event's result, up to 1 MiB")) }),
   isBodyOptional: true,
   bodyBytesMax: publishBytesMax,
-  responses: { 200: jsonResponse("Acknowledged", Settled) },
+  responses: { 200: jsonResponseSpec("Acknowledged", Settled) },
   async handle({ params, body: { result } }, { encoded }) {
     const stored = result === undefined ? {} : { result: toPayloadText(result, "body.result") };
     checkTextSize("Result", stored.result, RESULT_BYTES_MAX);
     const committedOffset = await encoded.settleEncoded(params.deliveryId, { ok: true, ...stored });
-    return ok({ committedOffset });
+    return okResponse({ committedOffset });
   },
 });
 
-const rejectDelivery = route({
+const rejectDelivery = defineRoute({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/nack",
   operation: deliveryOperations.nack,
@@ -153,16 +155,16 @@ const rejectDelivery = route({
     final: optional(boolean({ description: "Make it a dead letter without further attempts" })),
   }),
   isBodyOptional: true,
-  responses: { 200: jsonResponse("Rejected", Settled) },
+  responses: { 200: jsonResponseSpec("Rejected", Settled) },
   async handle({ params, body: { error = "", stack, delayMs, final } }, { encoded }) {
     const delay = delayMs === undefined ? {} : { delayMs };
     const last = final === true ? { isFinal: true } : {};
     const outcome = { ok: false, error, ...(stack ? { stack } : {}), ...delay, ...last } as const;
-    return ok({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
+    return okResponse({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
   },
 });
 
-const postponeDelivery = route({
+const postponeDelivery = defineRoute({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/postpone",
   operation: deliveryOperations.postpone,
@@ -172,14 +174,14 @@ const postponeDelivery = route({
     delayMs: waitMs("Time until it is delivered again"),
     key: optional(boolean({ description: "Postpone all events of its key; needs a perKey limit" })),
   }),
-  responses: { 200: jsonResponse("Postponed", Settled) },
+  responses: { 200: jsonResponseSpec("Postponed", Settled) },
   async handle({ params, body: { delayMs, key: postponesKey = false } }, { encoded }) {
     const outcome = { ok: false, error: "", delayMs, isPostponed: true, postponesKey } as const;
-    return ok({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
+    return okResponse({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
   },
 });
 
-const extendDelivery = route({
+const extendDelivery = defineRoute({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/extend",
   operation: deliveryOperations.extend,
@@ -190,38 +192,38 @@ const extendDelivery = route({
   }),
   isBodyOptional: true,
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "Extended",
       object({ ms: integer({ description: "Time left to acknowledge" }) }),
     ),
   },
   async handle({ params, body }, { encoded }) {
-    return ok({ ms: await encoded.extendEncoded(params.deliveryId, body.ms) });
+    return okResponse({ ms: await encoded.extendEncoded(params.deliveryId, body.ms) });
   },
 });
 
-const reportProgress = route({
+const reportProgress = defineRoute({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/progress",
   operation: eventOperations.reportProgress,
   summary: "Report the progress of a delivery",
   params: deliveryParams,
   body: object({ progress: textOrJson("Replaces the previous report, up to 16 KiB") }),
-  responses: { 200: jsonResponse("Stored", object({})) },
+  responses: { 200: jsonResponseSpec("Stored", object({})) },
   async handle({ params, body }, { events }) {
     await events.reportProgress(params.deliveryId, toPayloadText(body.progress, "body.progress"));
-    return ok({});
+    return okResponse({});
   },
 });
 
-const acknowledgeDeliveries = route({
+const acknowledgeDeliveries = defineRoute({
   method: "POST",
   path: "/api/v1/deliveries/ack",
   operation: deliveryOperations.ack,
   summary: "Acknowledge many deliveries at once",
   body: object({ deliveryIds: array(deliveryId, { minItems: 1, maxItems: settledIdsMax }) }),
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "The result",
       object({
         acknowledged: integer(),
@@ -231,11 +233,11 @@ const acknowledgeDeliveries = route({
   },
   async handle({ body: { deliveryIds } }, backend) {
     const errors = (await Promise.all(deliveryIds.map((id) => settle(id, backend)))).flat();
-    return ok({ acknowledged: deliveryIds.length - errors.length, errors });
+    return okResponse({ acknowledged: deliveryIds.length - errors.length, errors });
   },
 });
 
-export const subscribeRoutes = routeGroup("Subscribe", {
+export const subscribeRoutes = defineRouteGroup("Subscribe", {
   subscribe,
   acknowledgeDelivery,
   rejectDelivery,

@@ -6,7 +6,7 @@
  */
 import { bulkTaskActions, bulkTaskStates } from "../../../engine/monitor/bulk-task.ts";
 import type { BulkTask } from "../../../engine/monitor/bulk-task.ts";
-import { dueTimeFields, dueTime, topicName } from "../event-json.ts";
+import { dueTimeFields, parseDueTime, topicNameSchema } from "../event-json.ts";
 import {
   contentFilterFields,
   errorFilterFields,
@@ -14,11 +14,11 @@ import {
   stateField,
   timeRangeFields,
 } from "../monitor/filter-fields.ts";
-import { monitorOf } from "../monitor/monitor-of.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { requireMonitor } from "../monitor/monitor-of.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import type { Route } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
-import { groupName } from "./group-routes.ts";
+import { groupNameSchema } from "./group-routes.ts";
 import { invalidField } from "../../../base/invalid-argument.ts";
 
 const params = object({ id: string({ description: "Number of the task", maxLength: 10 }) });
@@ -29,8 +29,8 @@ type Noun = "Task" | "Job";
 function requestFields(noun: Noun) {
   const filter = object(
     {
-      topic: optional(topicName),
-      group: optional(groupName),
+      topic: optional(topicNameSchema),
+      group: optional(groupNameSchema),
       state: stateField,
       ...timeRangeFields("due, or for dead letters failed,"),
       ...contentFilterFields,
@@ -85,18 +85,20 @@ function routesNamed(noun: Noun): readonly Route[] {
   const path = `/api/v1/${plural}`;
   const Task = taskSchema(noun);
   const stateRoute = (verb: string, state: "running" | "paused" | "stopped", summary: string) =>
-    route({
+    defineRoute({
       method: "POST",
       path: `${path}/{id}/${verb}`,
       summary,
       params,
-      responses: { 200: jsonResponse("The task; a finished task is unchanged", Task) },
+      responses: { 200: jsonResponseSpec("The task; a finished task is unchanged", Task) },
       async handle({ params: { id } }, backend) {
-        return ok(taskJson(await monitorOf(backend).setTaskState(numberOf(id), state)));
+        return okResponse(
+          taskJson(await requireMonitor(backend).setTaskState(numberOf(id), state)),
+        );
       },
     });
-  return routeGroup(`${noun}s`, {
-    [`start${noun}`]: route({
+  return defineRouteGroup(`${noun}s`, {
+    [`start${noun}`]: defineRoute({
       method: "POST",
       path,
       summary: "Start a task; the response comes when it is done, or after 200 ms",
@@ -104,32 +106,32 @@ function routesNamed(noun: Noun): readonly Route[] {
         ...requestFields(noun),
         ...dueTimeFields("for move the new time, otherwise when the task starts"),
       }),
-      responses: { 201: jsonResponse("The task", Task) },
+      responses: { 201: jsonResponseSpec("The task", Task) },
       async handle({ body: { at, delayMs, filter, ...rest } }, backend) {
-        const time = dueTime({ at, delayMs }, { now: backend.clock.now(), field: "body" });
+        const time = parseDueTime({ at, delayMs }, { now: backend.clock.now(), field: "body" });
         const request = { ...rest, filter: parseEventFilter(filter, "body.filter"), at: time };
-        return { status: 201, body: taskJson(await monitorOf(backend).startTask(request)) };
+        return { status: 201, body: taskJson(await requireMonitor(backend).startTask(request)) };
       },
     }),
-    [`list${noun}s`]: route({
+    [`list${noun}s`]: defineRoute({
       method: "GET",
       path,
       summary: "Unfinished tasks and the last 100 finished ones, newest first",
       responses: {
-        200: jsonResponse("The tasks, without dry runs", object({ [plural]: array(Task) })),
+        200: jsonResponseSpec("The tasks, without dry runs", object({ [plural]: array(Task) })),
       },
       async handle(_request, backend) {
-        return ok({ [plural]: (await monitorOf(backend).tasks()).map(taskJson) });
+        return okResponse({ [plural]: (await requireMonitor(backend).tasks()).map(taskJson) });
       },
     }),
-    [`get${noun}`]: route({
+    [`get${noun}`]: defineRoute({
       method: "GET",
       path: `${path}/{id}`,
       summary: "The progress of a task",
       params,
-      responses: { 200: jsonResponse("The task", Task) },
+      responses: { 200: jsonResponseSpec("The task", Task) },
       async handle({ params: { id } }, backend) {
-        return ok(taskJson(await monitorOf(backend).task(numberOf(id))));
+        return okResponse(taskJson(await requireMonitor(backend).task(numberOf(id))));
       },
     }),
     [`pause${noun}`]: stateRoute("pause", "paused", "Pause a task"),

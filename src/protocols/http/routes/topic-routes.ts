@@ -1,15 +1,15 @@
 /** The routes that manage topics, their settings and their partitions. */
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { topicName } from "../event-json.ts";
+import { topicNameSchema } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
 import type { TopicInfo } from "../../../engine/events/events-api.ts";
 import { topicStatusFields } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 
-const params = object({ topic: topicName });
+const params = object({ topic: topicNameSchema });
 
 const settingFields = {
   partitions: integer({ description: "1 to 1024; fixed when the topic is created" }),
@@ -38,7 +38,7 @@ const SettingsBody = object(
   { title: "TopicSettings", description: "Absent settings keep their value, or get the default" },
 );
 
-export const Topic = object(
+export const TopicSchema = object(
   {
     topic: string(),
     ...settingFields,
@@ -62,36 +62,36 @@ const Partition = object(
   { title: "Partition" },
 );
 
-const listTopics = route({
+const listTopics = defineRoute({
   method: "GET",
   path: "/api/v1/topics",
   operation: eventOperations.listTopics,
   summary: "All topics with their settings",
-  responses: { 200: jsonResponse("The topics", object({ topics: array(Topic) })) },
+  responses: { 200: jsonResponseSpec("The topics", object({ topics: array(TopicSchema) })) },
   async handle(_request, backend) {
-    return ok({ topics: await withStatus(await backend.events.listTopics(), backend) });
+    return okResponse({ topics: await withStatus(await backend.events.listTopics(), backend) });
   },
 });
 
-const getTopic = route({
+const getTopic = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}",
   operation: eventOperations.listTopics,
   summary: "One topic with its settings",
   params,
-  responses: { 200: jsonResponse("The topic", Topic) },
+  responses: { 200: jsonResponseSpec("The topic", TopicSchema) },
   async handle({ params: { topic } }, backend) {
     const all = await backend.events.listTopics();
     const [found] = await withStatus(
       all.filter((each) => each.topic === topic),
       backend,
     );
-    if (found !== undefined) return ok(found);
+    if (found !== undefined) return okResponse(found);
     throw new CronosError("NOT_FOUND", `No topic ${JSON.stringify(topic)}`, { details: { topic } });
   },
 });
 
-const configureTopic = route({
+const configureTopic = defineRoute({
   method: "PUT",
   path: "/api/v1/topics/{topic}",
   operation: eventOperations.configureTopic,
@@ -99,51 +99,51 @@ const configureTopic = route({
   params,
   body: SettingsBody,
   isBodyOptional: true,
-  responses: { 200: jsonResponse("The updated topic", Topic) },
+  responses: { 200: jsonResponseSpec("The updated topic", TopicSchema) },
   async handle({ params: { topic }, body }, { events }) {
-    return ok(await events.configureTopic(topic, body));
+    return okResponse(await events.configureTopic(topic, body));
   },
 });
 
 function pauseRoute(verb: "pause" | "resume", summary: string) {
-  return route({
+  return defineRoute({
     method: "POST",
     path: `/api/v1/topics/{topic}/${verb}`,
     operation: eventOperations.pauseTopic,
     summary,
     params,
-    responses: { 200: jsonResponse("The updated topic", Topic) },
+    responses: { 200: jsonResponseSpec("The updated topic", TopicSchema) },
     async handle({ params: { topic } }, { events }) {
-      return ok(await events.pauseTopic(topic, verb === "pause"));
+      return okResponse(await events.pauseTopic(topic, verb === "pause"));
     },
   });
 }
 
-const deleteTopic = route({
+const deleteTopic = defineRoute({
   method: "DELETE",
   path: "/api/v1/topics/{topic}",
   operation: eventOperations.deleteTopic,
   summary: "Remove a topic with its events, groups, schedules and dead letters",
   params,
-  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { topic } }, { events }) {
-    return ok({ deleted: await events.deleteTopic(topic) });
+    return okResponse({ deleted: await events.deleteTopic(topic) });
   },
 });
 
-const listPartitions = route({
+const listPartitions = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/partitions",
   operation: eventOperations.listPartitions,
   summary: "The partitions of a topic",
   params,
-  responses: { 200: jsonResponse("The partitions", object({ partitions: array(Partition) })) },
+  responses: { 200: jsonResponseSpec("The partitions", object({ partitions: array(Partition) })) },
   async handle({ params: { topic } }, { events }) {
-    return ok({ partitions: await events.listPartitions(topic) });
+    return okResponse({ partitions: await events.listPartitions(topic) });
   },
 });
 
-export const topicRoutes = routeGroup("Topics", {
+export const topicRoutes = defineRouteGroup("Topics", {
   listTopics,
   getTopic,
   configureTopic,

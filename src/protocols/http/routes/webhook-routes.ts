@@ -2,14 +2,14 @@
 import { CronosError } from "../../../base/errors.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { topicName } from "../event-json.ts";
+import { topicNameSchema } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, record, string } from "../schema.ts";
-import { groupName } from "./group-routes.ts";
+import { groupNameSchema } from "./group-routes.ts";
 
 const path = "/api/v1/topics/{topic}/groups/{group}/webhook";
-const params = object({ topic: topicName, group: groupName });
+const params = object({ topic: topicNameSchema, group: groupNameSchema });
 
 const Webhook = object(
   {
@@ -30,7 +30,7 @@ const Webhook = object(
   { title: "Webhook" },
 );
 
-const putWebhook = route({
+const putWebhook = defineRoute({
   method: "PUT",
   path,
   summary: "Post each due event of a group to a URL, signed; the group is created if it is new",
@@ -48,39 +48,45 @@ const putWebhook = route({
     ),
     headers: optional(record(string(), { description: "Sent with each request; default none" })),
   }),
-  responses: { 200: jsonResponse("The webhook", Webhook) },
+  responses: { 200: jsonResponseSpec("The webhook", Webhook) },
   async handle({ params: name, body }, backend) {
     const { webhooks, caller } = webhooksOf(backend);
-    return ok(await webhooks.put(caller, name, body));
+    return okResponse(await webhooks.put(caller, name, body));
   },
 });
 
-const deleteWebhook = route({
+const deleteWebhook = defineRoute({
   method: "DELETE",
   path,
   operation: eventOperations.createGroup,
   summary: "Delete a webhook; the events of its group then wait",
   params,
-  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: name }, backend) {
     const { webhooks, caller } = webhooksOf(backend);
-    return ok({ deleted: await webhooks.delete(caller, name) });
+    return okResponse({ deleted: await webhooks.delete(caller, name) });
   },
 });
 
-const listWebhooks = route({
+const listWebhooks = defineRoute({
   method: "GET",
   path: "/api/v1/webhooks",
   operation: eventOperations.listGroups,
   summary: "The webhooks of the namespace",
-  responses: { 200: jsonResponse("Without their secrets", object({ webhooks: array(Webhook) })) },
+  responses: {
+    200: jsonResponseSpec("Without their secrets", object({ webhooks: array(Webhook) })),
+  },
   async handle(_request, backend) {
     const { webhooks, caller } = webhooksOf(backend);
-    return ok({ webhooks: await webhooks.list(caller) });
+    return okResponse({ webhooks: await webhooks.list(caller) });
   },
 });
 
-export const webhookRoutes = routeGroup("Webhooks", { putWebhook, deleteWebhook, listWebhooks });
+export const webhookRoutes = defineRouteGroup("Webhooks", {
+  putWebhook,
+  deleteWebhook,
+  listWebhooks,
+});
 
 function webhooksOf({ webhooks, caller }: HttpBackend) {
   if (webhooks === undefined) throw new CronosError("NOT_FOUND", "This server has no webhooks");

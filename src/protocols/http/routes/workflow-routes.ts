@@ -18,15 +18,24 @@ import {
 import { createWorkflowsApi, workflowWriteOperations } from "../../../jobs/workflows/workflows.ts";
 import { admitEvents } from "../admit-request.ts";
 import { eventIdCharsMax } from "../event-json.ts";
-import { checkExactJson } from "../json-payload.ts";
+import { checkNoRoundedNumbers } from "../json-payload.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 import type { HttpBackend } from "../route.ts";
-import { jsonResponse, ok, route, routeGroup } from "../route.ts";
-import { anything, array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
-import { guardedStore } from "../workflows/guarded-store.ts";
+import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
+import {
+  anyJsonValue,
+  array,
+  boolean,
+  integer,
+  object,
+  oneOf,
+  optional,
+  string,
+} from "../schema.ts";
+import { createPermissionCheckedStore } from "../workflows/guarded-store.ts";
 import { workflowPermissions } from "../workflows/workflow-permissions.ts";
 import type { WorkflowAction } from "../workflows/workflow-permissions.ts";
-import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
+import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 
 const runsPath = "/api/v1/workflows/{workflow}/runs";
@@ -39,7 +48,7 @@ const runParams = object({ workflow: workflowName, id: runId });
 const runState = oneOf(["running", "waiting", "completed", "failed", "cancelled"]);
 const RunRef = object({ workflow: string(), id: string() });
 
-export const Workflow = object(
+export const WorkflowSchema = object(
   {
     workflow: string(),
     running: integer({ description: "Runs that a worker has, or that wait for a worker" }),
@@ -71,7 +80,7 @@ const Step = object(
     until: optional(integer({ description: "The end of a sleep or a wait, or the next attempt" })),
     signal: optional(string({ description: "The signal that it waits for" })),
     child: optional(RunRef),
-    result: optional(anything()),
+    result: optional(anyJsonValue()),
     error: optional(string()),
     stack: optional(string()),
   },
@@ -81,24 +90,26 @@ const Step = object(
 const Run = object(
   {
     ...summaryFields,
-    input: anything(),
-    result: optional(anything()),
+    input: anyJsonValue(),
+    result: optional(anyJsonValue()),
     stack: optional(string()),
     parent: optional(RunRef),
     steps: array(Step),
-    signals: array(object({ name: string(), data: anything(), at: integer() })),
+    signals: array(object({ name: string(), data: anyJsonValue(), at: integer() })),
   },
   { title: "WorkflowRun" },
 );
 
 const Started = object({ started: boolean() });
 
-const listWorkflows = route({
+const listWorkflows = defineRoute({
   method: "GET",
   path: "/api/v1/workflows",
   operation: eventOperations.listTopics,
   summary: "The workflows that have had a run or a worker",
-  responses: { 200: jsonResponse("The workflows", object({ workflows: array(Workflow) })) },
+  responses: {
+    200: jsonResponseSpec("The workflows", object({ workflows: array(WorkflowSchema) })),
+  },
   async handle(_request, backend) {
     const topics = (await backend.events.listTopics()).filter(({ topic }) => {
       return topic.startsWith(WORKFLOW_PREFIX) && topic !== WORKFLOW_PREFIX;
@@ -109,34 +120,37 @@ const listWorkflows = route({
       const workflow = topic.slice(WORKFLOW_PREFIX.length);
       return { workflow, running: waiting + out, waiting: pending, failed: dead, paused };
     });
-    return ok({ workflows });
+    return okResponse({ workflows });
   },
 });
 
-const listWorkflowRuns = route({
+const listWorkflowRuns = defineRoute({
   method: "GET",
   path: runsPath,
   summary: "The runs of a workflow, ordered by id",
   params: workflowParams,
   query: object({
     state: optional(runState),
-    limit: optional(pageLimit),
-    after: optional(afterToken),
+    limit: optional(pageLimitSchema),
+    after: optional(afterTokenSchema),
   }),
   responses: {
-    200: jsonResponse("A page", object({ items: array(RunSummary), next: optional(nextToken) })),
+    200: jsonResponseSpec(
+      "A page",
+      object({ items: array(RunSummary), next: optional(nextTokenSchema) }),
+    ),
   },
   async handle({ params: { workflow }, query }, backend) {
-    return ok(await authorize(backend, "read", workflow).workflows.list(workflow, query));
+    return okResponse(await authorize(backend, "read", workflow).workflows.list(workflow, query));
   },
 });
 
-const getWorkflowRun = route({
+const getWorkflowRun = defineRoute({
   method: "GET",
   path: runPath,
   summary: "A run with its input, result, steps and signals",
   params: runParams,
-  responses: { 200: jsonResponse("The run", Run) },
+  responses: { 200: jsonResponseSpec("The run", Run) },
   async handle({ params: { workflow, id } }, backend) {
     const run = await authorize(backend, "read", workflow).workflows.get(workflow, id);
     if (run === undefined) {
@@ -146,18 +160,18 @@ const getWorkflowRun = route({
     const access = backend.caller?.account?.access;
     const isShown =
       access === undefined || maySeePayloads(access, "result", workflowStorageName(run));
-    return ok(isShown ? run : withoutPayloads(run));
+    return okResponse(isShown ? run : withoutPayloads(run));
   },
 });
 
-const startWorkflowRun = route({
+const startWorkflowRun = defineRoute({
   method: "POST",
   path: runsPath,
   summary: "Start a run, unless there is one with this id",
   params: workflowParams,
   body: object({
     id: runId,
-    input: optional(anything({ description: "Any JSON value of up to 1 MiB; default null" })),
+    input: optional(anyJsonValue({ description: "Any JSON value of up to 1 MiB; default null" })),
     retentionMs: optional(
       integer({
         description: "How long the history is kept after the run's end; default 7 days",
@@ -168,12 +182,12 @@ const startWorkflowRun = route({
   }),
   bodyBytesMax: publishBytesMax,
   responses: {
-    200: jsonResponse("A run with this id exists: nothing was changed", Started),
-    201: jsonResponse("Started", Started),
+    200: jsonResponseSpec("A run with this id exists: nothing was changed", Started),
+    201: jsonResponseSpec("Started", Started),
   },
   async handle({ params: { workflow }, body: { id, input, retentionMs } }, backend) {
     const { store, namespace } = authorize(backend, "start", workflow);
-    checkExactJson(input, "body.input");
+    checkNoRoundedNumbers(input, "body.input");
     admitEvents(backend, 1);
     // Start the run with a stub definition, because only workers have the workflow's function and
     // schema.
@@ -188,59 +202,62 @@ const startWorkflowRun = route({
   },
 });
 
-const signalWorkflowRun = route({
+const signalWorkflowRun = defineRoute({
   method: "POST",
   path: `${runPath}/signal`,
   summary: "Send a signal to a run; it is kept until the run waits for it",
   params: runParams,
   body: object({
     name: string({ description: "Name of the signal", minLength: 1, maxLength: eventIdCharsMax }),
-    data: optional(anything({ description: "Any JSON value of up to 1 MiB; default null" })),
+    data: optional(anyJsonValue({ description: "Any JSON value of up to 1 MiB; default null" })),
   }),
   bodyBytesMax: publishBytesMax,
   responses: {
-    200: jsonResponse(
+    200: jsonResponseSpec(
       "False if the run is completed or cancelled",
       object({ signalled: boolean() }),
     ),
   },
   async handle({ params: { workflow, id }, body: { name, data } }, backend) {
     const { workflows } = authorize(backend, "signal", workflow);
-    checkExactJson(data, "body.data");
+    checkNoRoundedNumbers(data, "body.data");
     admitEvents(backend, 1);
-    return ok({ signalled: await workflows.signal(workflow, id, name, data) });
+    return okResponse({ signalled: await workflows.signal(workflow, id, name, data) });
   },
 });
 
-const cancelWorkflowRun = route({
+const cancelWorkflowRun = defineRoute({
   method: "POST",
   path: `${runPath}/cancel`,
   summary: "Cancel a run and its children",
   params: runParams,
   responses: {
-    200: jsonResponse("False if the run is unknown or has ended", object({ cancelled: boolean() })),
+    200: jsonResponseSpec(
+      "False if the run is unknown or has ended",
+      object({ cancelled: boolean() }),
+    ),
   },
   async handle({ params: { workflow, id } }, backend) {
     const { workflows } = authorize(backend, "cancel", workflow);
-    return ok({ cancelled: await workflows.cancel(workflow, id) });
+    return okResponse({ cancelled: await workflows.cancel(workflow, id) });
   },
 });
 
-const retryWorkflowRun = route({
+const retryWorkflowRun = defineRoute({
   method: "POST",
   path: `${runPath}/retry`,
   summary: "Continue a failed run at the step that failed",
   params: runParams,
   responses: {
-    200: jsonResponse("False if the run has not failed", object({ retried: boolean() })),
+    200: jsonResponseSpec("False if the run has not failed", object({ retried: boolean() })),
   },
   async handle({ params: { workflow, id } }, backend) {
     const { workflows } = authorize(backend, "retry", workflow);
-    return ok({ retried: await workflows.retry(workflow, id) });
+    return okResponse({ retried: await workflows.retry(workflow, id) });
   },
 });
 
-export const workflowRoutes = routeGroup("Workflows", {
+export const workflowRoutes = defineRouteGroup("Workflows", {
   listWorkflows,
   listWorkflowRuns,
   getWorkflowRun,
@@ -262,7 +279,7 @@ function authorize({ library, caller }: HttpBackend, action: WorkflowAction, wor
     for (const request of needs) requireAccess(account, request);
   }
   if (library === undefined) throw new CronosError("NOT_FOUND", "This server has no workflows");
-  const store = guardedStore(library, { account, namespace });
+  const store = createPermissionCheckedStore(library, { account, namespace });
   return { store, namespace, workflows: createWorkflowsApi(store) };
 }
 

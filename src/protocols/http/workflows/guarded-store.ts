@@ -17,7 +17,7 @@ import type { JobStore, JobTransaction } from "../../../jobs/job-store.ts";
  */
 const TRIES = 1000;
 
-export function guardedStore(db: Database, caller: OperationCaller): JobStore {
+export function createPermissionCheckedStore(db: Database, caller: OperationCaller): JobStore {
   const { namespace } = caller;
   const guardBucket = <Api extends object>(api: Api, bucket: string): Api => {
     return guarded(api, documentOperations, { ...caller, bucket });

@@ -15,9 +15,9 @@ import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { QueryBatchSource } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
 import type { CommandReply } from "../request/reply.ts";
-import { aggregateArguments, aggregateRequest } from "../request/aggregate-request.ts";
+import { aggregateArgumentNames, parseAggregateRequest } from "../request/aggregate-request.ts";
 import { FieldReader } from "../request/fields.ts";
-import { openChangeStream, STREAM_WAIT_MS } from "./change-streams.ts";
+import { openChangeStream, CHANGE_STREAM_WAIT_MS } from "./change-streams.ts";
 import { explainQuery } from "./explain.ts";
 import { runRemainingStages } from "./remaining-stages.ts";
 import { serverInfoStages } from "./special-stages.ts";
@@ -41,7 +41,7 @@ function checkReadConcern({ args }: CommandCall, pipeline: BsonArray): void {
 
 function aggregate(call: CommandCall): MaybePromise<CommandReply> {
   const { args } = call;
-  const request = aggregateRequest(args);
+  const request = parseAggregateRequest(args);
   checkReadConcern(call, request.pipeline);
   if (args.flag("explain") === true) return explainQuery(call, request);
   const cursor = args.document("cursor");
@@ -56,7 +56,7 @@ function aggregate(call: CommandCall): MaybePromise<CommandReply> {
   const batchSize = options.count("batchSize");
   const source = sourceOf(call, batchSize === 0 ? { ...request, isLazy: true } : request);
   const isStream = firstStage(request.pipeline)[0] === "$changeStream";
-  const waitMs = isStream ? STREAM_WAIT_MS : undefined;
+  const waitMs = isStream ? CHANGE_STREAM_WAIT_MS : undefined;
   const bucket = isStream || request.bucket === "" ? undefined : request.bucket;
   return andThen(source, (found) => {
     return replyWithCursor(call, { ns, source: found, batchSize, waitMs, bucket });
@@ -91,7 +91,7 @@ function operationsIn(call: CommandCall): readonly OperationCall[] {
 
 export const aggregateCommands: CommandDefinitions = {
   aggregate: {
-    takes: aggregateArguments,
+    takes: aggregateArgumentNames,
     operations: operationsIn,
     inTransaction: true,
     readsSnapshots: true,

@@ -16,7 +16,7 @@ import { isViewInfo } from "../view-options.ts";
 import { runRemainingStages } from "./remaining-stages.ts";
 
 /** How long getMore waits for changes if the client sets no maxTimeMS. */
-export const STREAM_WAIT_MS = 1000;
+export const CHANGE_STREAM_WAIT_MS = 1000;
 
 const options = [
   "fullDocument",

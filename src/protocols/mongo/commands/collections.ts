@@ -12,10 +12,10 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { collectionOperation, databaseOperation } from "../access.ts";
-import { cappedOptions, changedCappedLimits } from "../capped.ts";
+import { parseCappedOptions, changedCappedLimits } from "../capped.ts";
 import { describeIdIndex, describeCollectionOptions } from "../describe-definitions.ts";
 import { parseCollectionExpiry, isTimeseries } from "../collection-expiry.ts";
-import { operationsOfCreate, isViewInfo, viewOptions } from "../view-options.ts";
+import { operationsOfCreate, isViewInfo, parseViewOptions } from "../view-options.ts";
 import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
 import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { ArrayBatchSource } from "../cursors/batch-source.ts";
@@ -91,8 +91,8 @@ function create({ args, client, context }: CommandCall): MaybePromise<CommandRep
     if (value === undefined || value === false) continue;
     throw mqlError("CommandNotSupported", `Collections with '${kind}' are not supported`);
   }
-  const view = viewOptions(args);
-  const others = new Map<string, BsonValue>(view ?? cappedOptions(args) ?? expiring);
+  const view = parseViewOptions(args);
+  const others = new Map<string, BsonValue>(view ?? parseCappedOptions(args) ?? expiring);
   for (const name of storageOptions) {
     const value = args.value(name);
     if (value !== undefined) others.set(name, value);

@@ -11,11 +11,11 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import { aggregateRequest } from "../request/aggregate-request.ts";
+import { parseAggregateRequest } from "../request/aggregate-request.ts";
 import { bsonInteger } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
 import { CommandArguments } from "../request/arguments.ts";
-import { countSkipAndLimit, countRequest, findRequest } from "../request/find-request.ts";
+import { parseSkipAndLimit, parseCountRequest, parseFindRequest } from "../request/find-request.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { serverVersion } from "./server-version.ts";
 
@@ -25,16 +25,16 @@ const verbosities = ["queryPlanner", "executionStats", "allPlansExecution"] as c
 function queryOf(args: CommandArguments): ExplainRequest {
   switch (args.name) {
     case "find":
-      return findRequest(args);
+      return parseFindRequest(args);
     case "aggregate":
-      return aggregateRequest(args);
+      return parseAggregateRequest(args);
     case "count":
-      return { ...countRequest(args), ...countSkipAndLimit(args), isCount: true };
+      return { ...parseCountRequest(args), ...parseSkipAndLimit(args), isCount: true };
     case "distinct":
-      return { ...countRequest(args), distinctPath: args.text("key") ?? args.missing("key") };
+      return { ...parseCountRequest(args), distinctPath: args.text("key") ?? args.missing("key") };
     case "findAndModify":
     case "findandmodify":
-      return { ...countRequest(args), sort: args.document("sort"), limit: 1 };
+      return { ...parseCountRequest(args), sort: args.document("sort"), limit: 1 };
     case "update":
       return statementOf(args, "updates");
     case "delete":

@@ -17,7 +17,7 @@ import type { CommandArguments } from "../request/arguments.ts";
 import { isInternalError } from "../request/failure.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
-import { queryOptions } from "../request/query-options.ts";
+import { readQueryOptions } from "../request/query-options.ts";
 import { readUpdateSpec } from "./writes.ts";
 
 function requestOf(args: CommandArguments): FindAndModifyRequest {
@@ -44,7 +44,7 @@ function requestOf(args: CommandArguments): FindAndModifyRequest {
     returnsNew,
     arrayFilters: args.array("arrayFilters"),
     bypassValidation: args.flag("bypassDocumentValidation"),
-    ...queryOptions(args),
+    ...readQueryOptions(args),
   };
 }
 

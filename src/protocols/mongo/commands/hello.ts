@@ -12,7 +12,7 @@ import type { MongoClient } from "../client.ts";
 import type { CommandDefinitions } from "../command.ts";
 import type { CommandArguments } from "../request/arguments.ts";
 import { FieldReader } from "../request/fields.ts";
-import { knownCompressors } from "../wire/compression.ts";
+import { negotiateCompressors } from "../wire/compression.ts";
 import { MESSAGE_BYTES_MAX } from "../wire/message-reader.ts";
 import { startLogin } from "./login.ts";
 
@@ -40,7 +40,7 @@ async function hello(
   // A follower skips speculative authentication, because the leader handles the login.
   const isHere = login !== undefined && server.leader === undefined;
   const speculation = isHere ? await speculate(client, login) : undefined;
-  const known = server.leader === undefined ? knownCompressors(compression) : [];
+  const known = server.leader === undefined ? negotiateCompressors(compression) : [];
   const { isLeading, ...member } = replicaSetMembership(client);
   const version = server.topology?.version;
   if (waiting !== undefined) client.awaitedVersion = version;

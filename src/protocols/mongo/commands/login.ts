@@ -7,7 +7,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
 import type { CommandDefinitions } from "../command.ts";
-import { authenticationFailed, ScramConversation } from "../login/scram-conversation.ts";
+import { authenticationFailedError, ScramConversation } from "../login/scram-conversation.ts";
 import { FieldReader } from "../request/fields.ts";
 
 const mechanism = "SCRAM-SHA-256";
@@ -65,7 +65,7 @@ function payloadOf(fields: FieldReader): string {
   const payload: BsonValue | undefined = fields.value("payload");
   if (payload instanceof Binary) return payload.bytes.toString("utf8");
   if (typeof payload === "string") return Buffer.from(payload, "base64").toString("utf8");
-  throw authenticationFailed();
+  throw authenticationFailedError();
 }
 
 export const loginCommands: CommandDefinitions = {

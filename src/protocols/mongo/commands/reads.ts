@@ -23,11 +23,11 @@ import type { BatchSource } from "../cursors/batch-source.ts";
 import { TailableBatchSource } from "../cursors/tailing-documents.ts";
 import { bsonInteger } from "../request/reply.ts";
 import {
-  countSkipAndLimit,
-  countRequest,
-  findArguments,
-  findRequest,
-  queryArguments,
+  parseSkipAndLimit,
+  parseCountRequest,
+  findArgumentNames,
+  parseFindRequest,
+  queryArgumentNames,
 } from "../request/find-request.ts";
 
 /** How long getMore on an awaitData cursor waits if the client sets no maxTimeMS. */
@@ -68,13 +68,13 @@ async function tail({ client, context }: CommandCall, request: FindRequest): Pro
 }
 
 const find: CommandDefinition = {
-  takes: findArguments,
+  takes: findArgumentNames,
   operations: collectionOperation(documentOperations.find),
   inTransaction: true,
   readsSnapshots: true,
   run(call) {
     const { args, context, client } = call;
-    const request = findRequest(args);
+    const request = parseFindRequest(args);
     const batchSize = args.count("batchSize");
     const isSingleBatch = args.flag("singleBatch");
     const ns = `${args.database}.${request.bucket}`;
@@ -94,23 +94,23 @@ const find: CommandDefinition = {
 };
 
 const count: CommandDefinition = {
-  takes: ["query", "limit", "skip", "fields", ...queryArguments],
+  takes: ["query", "limit", "skip", "fields", ...queryArgumentNames],
   operations: collectionOperation(documentOperations.count),
   run({ args, context, client }) {
     const { documents } = client.server;
-    const request = { ...countRequest(args), ...countSkipAndLimit(args) };
+    const request = { ...parseCountRequest(args), ...parseSkipAndLimit(args) };
     return andThen(documents.count(context, request), (n) => documentOf({ n: bsonInteger(n) }));
   },
 };
 
 const distinct: CommandDefinition = {
-  takes: ["key", "query", ...queryArguments],
+  takes: ["key", "query", ...queryArgumentNames],
   operations: collectionOperation(documentOperations.distinct),
   inTransaction: true,
   readsSnapshots: true,
   run({ args, context, client, snapshotTime }) {
     const path = args.text("key") ?? args.missing("key");
-    const request = { ...countRequest(args), path };
+    const request = { ...parseCountRequest(args), path };
     const { documents, clock } = client.server;
     const found = documents.distinct(context, request);
     const encoded = andThen(found, (values) => runSteps(sortedArray(values), clock));

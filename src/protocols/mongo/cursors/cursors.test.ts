@@ -7,7 +7,7 @@ import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import type { BatchSource } from "./batch-source.ts";
 import { QueryBatchSource, ArrayBatchSource } from "./batch-source.ts";
-import { CURSOR_IDLE_MS, Cursors } from "./cursors.ts";
+import { CURSOR_IDLE_MS, MongoCursorRegistry } from "./cursors.ts";
 
 const accountOf = (name: string): Account => {
   return { name, access: new UserPermissions(unrestrictedUserState), refused: () => {} };
@@ -28,8 +28,8 @@ const codeOf = (run: () => unknown): number | undefined => {
   }
 };
 
-test("Cursors: one command at a time uses a cursor, and only its user", () => {
-  const cursors = new Cursors(new SimulatedClock(), new SeededRandom(1));
+test("MongoCursorRegistry: one command at a time uses a cursor, and only its user", () => {
+  const cursors = new MongoCursorRegistry(new SimulatedClock(), new SeededRandom(1));
   const { id } = cursors.add({ ns: "d.c", source: source(() => {}), account: ann, lsid: "s" });
   assert.ok(id > 0n && id < 2n ** 63n);
   assert.equal(
@@ -51,9 +51,9 @@ test("Cursors: one command at a time uses a cursor, and only its user", () => {
   );
 });
 
-test("Cursors closes idle cursors", async () => {
+test("MongoCursorRegistry closes idle cursors", async () => {
   const clock = new SimulatedClock();
-  const cursors = new Cursors(clock, new SeededRandom(1));
+  const cursors = new MongoCursorRegistry(clock, new SeededRandom(1));
   const closed: string[] = [];
   const open = (name: string) => {
     const options = { ns: "d.c", source: source(() => closed.push(name)), account: ann };

@@ -33,7 +33,7 @@ export interface OpenCursor extends CursorOptions {
   isInUse: boolean;
 }
 
-export class Cursors {
+export class MongoCursorRegistry {
   readonly #random: Random;
   /** The low byte of every cursor id, which identifies this process. See processOfCursor(). */
   readonly #lowByte: number;

@@ -88,11 +88,11 @@ export class ScramConversation {
     const { users, client } = this.#options;
     users.logDenial(this.#name, { reason: "auth", object: "SCRAM-SHA-256" }, client);
     await users.slowDown(client);
-    throw authenticationFailed();
+    throw authenticationFailedError();
   }
 }
 
-export function authenticationFailed(): Error {
+export function authenticationFailedError(): Error {
   return mqlError("AuthenticationFailed", "Authentication failed.", { kind: "UNAUTHENTICATED" });
 }
 

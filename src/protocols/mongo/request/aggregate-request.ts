@@ -5,9 +5,9 @@ import type { AggregateRequest } from "../../../engine/documents/documents-api.t
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
 import { requireCollectionName } from "./names.ts";
-import { queryOptions } from "./query-options.ts";
+import { readQueryOptions } from "./query-options.ts";
 
-export const aggregateArguments = [
+export const aggregateArgumentNames = [
   "pipeline",
   "cursor",
   "explain",
@@ -19,7 +19,7 @@ export const aggregateArguments = [
   "readConcern",
 ] as const;
 
-export function aggregateRequest(args: CommandArguments): AggregateRequest {
+export function parseAggregateRequest(args: CommandArguments): AggregateRequest {
   const pipeline = args.value("pipeline");
   if (pipeline === undefined) return args.missing("pipeline");
   if (!isArray(pipeline)) throw mqlError("TypeMismatch", "A pipeline must be an array of objects");
@@ -31,7 +31,7 @@ export function aggregateRequest(args: CommandArguments): AggregateRequest {
   if (isAboutDatabase) checkStart(pipeline);
   const bypassValidation = args.flag("bypassDocumentValidation");
   const allowDiskUse = args.flag("allowDiskUse");
-  return { bucket, pipeline, bypassValidation, allowDiskUse, ...queryOptions(args) };
+  return { bucket, pipeline, bypassValidation, allowDiskUse, ...readQueryOptions(args) };
 }
 
 /** The stages that can start a pipeline without a collection. */

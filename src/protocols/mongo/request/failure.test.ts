@@ -5,7 +5,7 @@ import type { ErrorCode } from "../../../base/errors.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { bson } from "../../../../test/support/mongo-fixture.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { errorReply, limitErrInfoSize, writeError } from "./failure.ts";
+import { errorReply, limitErrInfoSize, toWriteErrorEntry } from "./failure.ts";
 import type { ErrorContext } from "./failure.ts";
 
 const conflict = new CronosError("CONFLICT", "changed");
@@ -40,9 +40,9 @@ test("failureAnswer() has MongoDB's number and name for every code of ours", () 
   }
 });
 
-test("writeError() has what clients read of a duplicate key", () => {
+test("toWriteErrorEntry() has what clients read of a duplicate key", () => {
   const details = { keyPattern: bson({ a: 1 }), keyValue: bson({ a: 5 }), secret: "x" };
-  const error = writeError(3, mqlError("DuplicateKey", "E11000", { details }));
+  const error = toWriteErrorEntry(3, mqlError("DuplicateKey", "E11000", { details }));
   assert.deepEqual(
     error,
     bson({
@@ -59,7 +59,10 @@ test("a failed validation has its reason in errInfo, up to the size limit", () =
   const failed = (length: number) => {
     const errInfo = bson({ failingDocumentId: 1, details: bson({ reason: "x".repeat(length) }) });
     const text = "Plan executor error :: caused by :: Document failed validation: a is 5";
-    return writeError(0, mqlError("DocumentValidationFailure", text, { details: { errInfo } }));
+    return toWriteErrorEntry(
+      0,
+      mqlError("DocumentValidationFailure", text, { details: { errInfo } }),
+    );
   };
   const errors = [failed(10), failed(2_000_000), failed(10)];
   const text = "Plan executor error :: caused by :: Document failed validation";

@@ -172,7 +172,7 @@ export function errorLabelsOf(code: number, place: ErrorContext): readonly strin
 }
 
 /** Builds the entry in `writeErrors` for a failed statement. */
-export function writeError(index: number, error: unknown): BsonDocument {
+export function toWriteErrorEntry(index: number, error: unknown): BsonDocument {
   const code = toMongoCode(error);
   const { message } = toCronosError(error);
   return documentOf({ index, code, errmsg: textOf(code, message), ...detailsOf(error) });

@@ -3,11 +3,11 @@ import type { FindRequest } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
 import { requireCollectionName } from "./names.ts";
-import { queryOptions } from "./query-options.ts";
+import { readQueryOptions } from "./query-options.ts";
 
-export const queryArguments = ["collation", "let", "hint", "readConcern"] as const;
+export const queryArgumentNames = ["collation", "let", "hint", "readConcern"] as const;
 
-export const findArguments = [
+export const findArgumentNames = [
   "filter",
   "sort",
   "projection",
@@ -25,13 +25,13 @@ export const findArguments = [
   "noCursorTimeout",
   "allowPartialResults",
   "allowDiskUse",
-  ...queryArguments,
+  ...queryArgumentNames,
 ] as const;
 
 /** Unsupported options that cannot be ignored, because they would change the result. */
 const unsupportedOptions = ["min", "max", "returnKey", "showRecordId"] as const;
 
-export function findRequest(args: CommandArguments): FindRequest {
+export function parseFindRequest(args: CommandArguments): FindRequest {
   for (const name of unsupportedOptions) {
     const value = args.value(name);
     if (value === undefined || value === false) continue;
@@ -46,20 +46,20 @@ export function findRequest(args: CommandArguments): FindRequest {
     // A limit of 0 means no limit.
     limit: args.count("limit") || undefined,
     allowDiskUse: args.flag("allowDiskUse"),
-    ...queryOptions(args),
+    ...readQueryOptions(args),
   };
 }
 
 /** Parses the arguments of count and distinct, which call their filter `query`. */
-export function countRequest(args: CommandArguments): FindRequest {
+export function parseCountRequest(args: CommandArguments): FindRequest {
   return {
     bucket: requireCollectionName(args),
     filter: args.document("query"),
-    ...queryOptions(args),
+    ...readQueryOptions(args),
   };
 }
 
 /** Returns the skip and limit arguments of the count command. */
-export function countSkipAndLimit(args: CommandArguments): Pick<FindRequest, "skip" | "limit"> {
+export function parseSkipAndLimit(args: CommandArguments): Pick<FindRequest, "skip" | "limit"> {
   return { skip: args.count("skip"), limit: Math.abs(args.number("limit") ?? 0) || undefined };
 }

@@ -3,7 +3,7 @@ import type { BucketRequest } from "../../../engine/documents/documents-api.ts";
 import type { FieldReader } from "./fields.ts";
 
 /** Reads the options that all queries accept. */
-export function queryOptions(fields: FieldReader): Omit<BucketRequest, "bucket"> {
+export function readQueryOptions(fields: FieldReader): Omit<BucketRequest, "bucket"> {
   return {
     collation: fields.document("collation"),
     let: fields.document("let"),

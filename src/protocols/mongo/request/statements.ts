@@ -3,7 +3,7 @@ import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { toMongoCode, writeError } from "./failure.ts";
+import { toMongoCode, toWriteErrorEntry } from "./failure.ts";
 
 /** The maximum number of statements in one command. */
 export const STATEMENTS_MAX = 100_000;
@@ -28,7 +28,7 @@ export function statementError(index: number, error: unknown): BsonDocument {
   // the error as partly applied so that they are not repeated.
   const invitesRetry = code === mongoCodes.IngressRequestRateLimitExceeded;
   if (fatal.has(code)) throw invitesRetry && index > 0 ? partlyAppliedError(error) : error;
-  return writeError(index, error);
+  return toWriteErrorEntry(index, error);
 }
 
 export function checkStatementCount(count: number): void {

@@ -14,12 +14,12 @@ import { globalNamespaceId } from "../../../models/namespaces/rows.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { ClusterTime } from "../cluster-time.ts";
-import { Snapshots } from "./snapshots.ts";
+import { SnapshotRegistry } from "./snapshots.ts";
 
-test("Snapshots: each snapshot is identified by a unique time", async () => {
+test("SnapshotRegistry: each snapshot is identified by a unique time", async () => {
   const { engine } = await memoryEngine();
   const clusterTime = new ClusterTime(new SimulatedClock());
-  const snapshots = new Snapshots(clusterTime, () => engine.openSession());
+  const snapshots = new SnapshotRegistry(clusterTime, () => engine.openSession());
   const first = snapshots.use(undefined);
   const second = snapshots.use(undefined);
   assert.notDeepEqual(first.time, second.time);

@@ -22,7 +22,7 @@ export interface Snapshot {
   readonly begun: Promise<void> | undefined;
 }
 
-export class Snapshots {
+export class SnapshotRegistry {
   readonly #time: ClusterTime;
   readonly #openSession: () => Session;
   /** The snapshots by their time in Unix ms, in least-recently-used order. */

@@ -24,7 +24,7 @@ const deflated = promisify<Buffer, { level: number }, Buffer>(deflate);
 const compressors = { noop: 0, snappy: 1, zlib: 2 } as const;
 
 /** Returns the client's compressors that the server supports, in the client's order. */
-export function knownCompressors(names: readonly unknown[]): readonly string[] {
+export function negotiateCompressors(names: readonly unknown[]): readonly string[] {
   return names.filter((name): name is string => name === "zlib" || name === "snappy");
 }
 

@@ -5,7 +5,7 @@
  */
 
 /** Messages up to this size need no reservation. */
-export const LARGE_MESSAGE_BYTES = 1024 * 1024;
+export const UNRESERVED_MESSAGE_BYTES_MAX = 1024 * 1024;
 export const INPUT_BUDGET_BYTES = 256 * 1024 * 1024;
 
 interface Waiting {

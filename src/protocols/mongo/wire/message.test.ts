@@ -10,7 +10,7 @@ import {
   commandNameOf,
   opcodeOf,
   readMessage,
-  SMALL_MESSAGE_BYTES,
+  SYNC_VALIDATION_BYTES_MAX,
 } from "./message.ts";
 import { MessageReader } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -48,7 +48,7 @@ test("readMessage() rejects truncated and duplicate sequences", () => {
 
 test("checkSequences() checks the documents of a large message in steps", () => {
   const large = Array.from({ length: 30 }, (_, _id) => {
-    return encodeDocument(bson({ _id, text: "x".repeat(SMALL_MESSAGE_BYTES / 10) }));
+    return encodeDocument(bson({ _id, text: "x".repeat(SYNC_VALIDATION_BYTES_MAX / 10) }));
   });
   const bytes = opMsg(Buffer.concat([command, sequence("documents", large)]));
   const message = readMessage(bytes);

@@ -49,11 +49,11 @@ export function opcodeOf(message: Buffer): number {
 /**
  * Messages larger than this take several milliseconds to validate, so they are validated in steps.
  */
-export const SMALL_MESSAGE_BYTES = 1024 * 1024;
+export const SYNC_VALIDATION_BYTES_MAX = 1024 * 1024;
 
 /**
  * Parses a complete message. Throws ProtocolError, or INVALID_ARGUMENT for malformed BSON. If the
- * message exceeds `SMALL_MESSAGE_BYTES`, the caller must validate its sequences with
+ * message exceeds `SYNC_VALIDATION_BYTES_MAX`, the caller must validate its sequences with
  * checkSequences().
  */
 export function readMessage(message: Buffer): RequestMessage {
@@ -73,7 +73,7 @@ export function* checkSequences({ sequences }: RequestMessage): Iterable<undefin
     for (const document of documents) {
       checkDocument(document);
       bytes += document.length;
-      if (bytes < SMALL_MESSAGE_BYTES) continue;
+      if (bytes < SYNC_VALIDATION_BYTES_MAX) continue;
       bytes = 0;
       yield undefined;
     }
@@ -134,7 +134,7 @@ function readSequence(message: Buffer, at: number, end: number) {
   for (let next = nameEnd + 1; next < sequenceEnd;) {
     const length = sequenceEnd - next < 4 ? 0 : int32At(message, next);
     const isLater =
-      message.length > SMALL_MESSAGE_BYTES && length > 4 && next + length <= sequenceEnd;
+      message.length > SYNC_VALIDATION_BYTES_MAX && length > 4 && next + length <= sequenceEnd;
     const documentEnd = isLater ? next + length : checkDocument(message, next, sequenceEnd);
     documents.push(message.subarray(next, documentEnd));
     next = documentEnd;

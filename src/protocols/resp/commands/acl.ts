@@ -21,7 +21,7 @@ import {
   ruleCategoriesOf,
   commandsAndSubcommands,
 } from "../categories.ts";
-import { unknownClientLine } from "../client-line.ts";
+import { formatMinimalClientInfo } from "../client-line.ts";
 import type { CommandLookup, RespClient } from "../command.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -29,7 +29,7 @@ import {
   subcommandSpec,
   checkSubcommand,
   findSubcommand,
-  tooManyArguments,
+  tooManyArgumentsError,
   withSubcommands,
 } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
@@ -193,7 +193,7 @@ function ruleTexts({ commands, keys, channels }: AclRules): Record<keyof AclRule
 }
 
 function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  if (args.length > 1) throw tooManyArguments("acl", "cat");
+  if (args.length > 1) throw tooManyArgumentsError("acl", "cat");
   const [name] = args;
   if (name === undefined) {
     reply.value([...allCategories(server.allCommands)].toSorted());
@@ -213,7 +213,7 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
 
 function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [argument] = args;
-  if (args.length > 1) throw tooManyArguments("acl", "log");
+  if (args.length > 1) throw tooManyArgumentsError("acl", "log");
   if (isKeyword(argument, "RESET")) {
     server.accessLog.clear();
     reply.ok();
@@ -227,7 +227,7 @@ function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
     reply.text("count");
     reply.integer(times);
     const { reason, context, object, user, client } = entry;
-    const info = client.startsWith("id=") ? client : unknownClientLine(client, user);
+    const info = client.startsWith("id=") ? client : formatMinimalClientInfo(client, user);
     const fields = { reason, context, object, username: user, "client-info": info };
     for (const text of Object.entries(fields).flat()) reply.binary(text);
     reply.text("age-seconds");
@@ -236,7 +236,7 @@ function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
 }
 
 function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  if (args.length > 1) throw tooManyArguments("acl", "genpass");
+  if (args.length > 1) throw tooManyArgumentsError("acl", "genpass");
   const bits = args.length === 0 ? PASSWORD_BITS : integerAt(args, 0);
   if (!Number.isSafeInteger(bits)) throw notAnIntegerError();
   if (bits <= 0 || bits > PASSWORD_BITS_MAX) {

@@ -26,10 +26,10 @@ export const slowWriteFlags: readonly CommandFlag[] = ["write", "denyoom"];
 export const fastRemoveFlags: readonly CommandFlag[] = ["write", "fast"];
 export const slowRemoveFlags: readonly CommandFlag[] = ["write"];
 
-export const firstKey: KeyPositions = { first: 1, last: 1, step: 1 };
-export const firstTwoKeys: KeyPositions = { first: 1, last: 2, step: 1 };
-export const allKeys: KeyPositions = { first: 1, last: -1, step: 1 };
-export const everySecondKey: KeyPositions = { first: 1, last: -1, step: 2 };
+export const firstKeyPositions: KeyPositions = { first: 1, last: 1, step: 1 };
+export const firstTwoKeyPositions: KeyPositions = { first: 1, last: 2, step: 1 };
+export const allKeyPositions: KeyPositions = { first: 1, last: -1, step: 1 };
+export const alternatingKeyPositions: KeyPositions = { first: 1, last: -1, step: 2 };
 
 /** Builds commands from the fields that they share, and a row for each name. */
 export function defineCommands<Shared extends keyof CommandFields>(

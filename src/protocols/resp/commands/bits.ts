@@ -19,7 +19,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   int64At,
   integerAt,
   keyAt,
@@ -31,7 +31,7 @@ import {
 } from "./arguments.ts";
 
 export const bitCommands = defineCommands(
-  { group: "string", keys: firstKey },
+  { group: "string", keys: firstKeyPositions },
   {
     setbit: {
       arity: 4,

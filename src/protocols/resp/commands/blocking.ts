@@ -126,11 +126,11 @@ export function startBlocking<T>(
 export function timeoutAt(args: readonly Buffer[], at: number): number {
   const text = keyAt(args, at);
   const seconds = /^\d{1,9}(?:\.\d{1,20})?$/.test(text) ? Number(text) : anySeconds(args, at);
-  return checkedTimeout(Math.ceil(seconds * 1_000));
+  return validateBlockTimeout(Math.ceil(seconds * 1_000));
 }
 
 /** Validates a timeout in milliseconds, and converts 0 to infinity. */
-export function checkedTimeout(ms: number): number {
+export function validateBlockTimeout(ms: number): number {
   if (ms < 0) throw new ReplyError("ERR timeout is negative");
   if (ms >= 2 ** 63) throw new ReplyError("ERR timeout is out of range");
   return ms === 0 ? Number.POSITIVE_INFINITY : ms;

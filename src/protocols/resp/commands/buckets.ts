@@ -1,36 +1,36 @@
 /** Defines the BUCKET commands on documents. Their handlers are in ../documents/. */
 import {
-  bucketCreate,
-  bucketDivide,
-  bucketInsert,
-  bucketList,
-  bucketLocate,
-  bucketPurge,
-  bucketRemove as removeBucket,
+  handleCreateBucket,
+  handleDivideBucket,
+  handleInsertDocuments,
+  handleListBuckets,
+  handleLocateBucket,
+  handlePurgeBucket,
+  handleRemoveBucket as removeBucket,
 } from "../documents/buckets.ts";
-import { bucketExplain } from "../documents/explain.ts";
+import { handleExplainQuery } from "../documents/explain.ts";
 import { indexSubcommands } from "../documents/indexes.ts";
 import {
-  bucketAggregate,
+  handleAggregate,
   isWritingPipeline,
-  bucketCount,
-  bucketDistinct,
-  bucketFindAndModify,
+  handleCountDocuments,
+  handleDistinct,
+  handleFindAndModify,
 } from "../documents/more-queries.ts";
 import {
   advanceCursor,
   closeCursor,
   listCursors,
-  bucketQuery,
-  bucketDelete,
-  bucketUpdate,
+  handleQueryDocuments,
+  handleDeleteDocuments,
+  handleUpdateDocuments,
 } from "../documents/queries.ts";
-import { bucketVectorSearch } from "../documents/vectors.ts";
-import { bucketWatch } from "../documents/watch.ts";
+import { handleVectorSearch } from "../documents/vectors.ts";
+import { handleWatchBucket } from "../documents/watch.ts";
 import { withSubcommands } from "../subcommands.ts";
 import {
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -41,32 +41,32 @@ import {
 const since = "0.2.0";
 
 export const bucketCommands = defineCommands(
-  { group: "document", since, keys: firstKey },
+  { group: "document", since, keys: firstKeyPositions },
   {
     "BUCKET.CREATE": {
       arity: -2,
       flags: slowWriteFlags,
       summary: "Creates a bucket for documents",
-      run: bucketCreate,
+      run: handleCreateBucket,
     },
     "BUCKET.DIVIDE": {
       arity: -2,
       flags: slowWriteFlags,
       summary: "Divides a bucket among all shards by the hash of _id, or of other fields",
-      run: bucketDivide,
+      run: handleDivideBucket,
     },
     "BUCKET.LIST": {
       arity: 1,
       flags: fastReadFlags,
       summary: "Lists the buckets of the namespace",
       keys: "none",
-      run: bucketList,
+      run: handleListBuckets,
     },
     "BUCKET.LOCATE": {
       arity: 2,
       flags: fastReadFlags,
       summary: "Returns the addresses of the nodes that have a bucket",
-      run: bucketLocate,
+      run: handleLocateBucket,
     },
     "BUCKET.REMOVE": {
       arity: 2,
@@ -78,31 +78,31 @@ export const bucketCommands = defineCommands(
       arity: 2,
       flags: slowRemoveFlags,
       summary: "Deletes a removed bucket with its documents",
-      run: bucketPurge,
+      run: handlePurgeBucket,
     },
     "BUCKET.INSERT": {
       arity: -3,
       flags: slowWriteFlags,
       summary: "Inserts documents atomically",
-      run: bucketInsert,
+      run: handleInsertDocuments,
     },
     "BUCKET.QUERY": {
       arity: -3,
       flags: slowReadFlags,
       summary: "Finds documents with a filter",
-      run: bucketQuery,
+      run: handleQueryDocuments,
     },
     "BUCKET.UPDATE": {
       arity: -4,
       flags: slowWriteFlags,
       summary: "Changes documents that match a filter",
-      run: bucketUpdate,
+      run: handleUpdateDocuments,
     },
     "BUCKET.DELETE": {
       arity: -3,
       flags: slowRemoveFlags,
       summary: "Deletes documents that match a filter",
-      run: bucketDelete,
+      run: handleDeleteDocuments,
     },
     // Advancing an update or delete cursor writes, so the handler checks those permissions itself.
     "BUCKET.ADVANCE": {
@@ -130,44 +130,44 @@ export const bucketCommands = defineCommands(
       arity: -2,
       flags: slowReadFlags,
       summary: "Counts documents that match a filter",
-      run: bucketCount,
+      run: handleCountDocuments,
     },
     "BUCKET.DISTINCT": {
       arity: -3,
       flags: slowReadFlags,
       summary: "Returns the distinct values of a field",
-      run: bucketDistinct,
+      run: handleDistinct,
     },
     "BUCKET.AGGREGATE": {
       arity: -3,
       flags: slowReadFlags,
       summary: "Runs an aggregation pipeline",
       writes: isWritingPipeline,
-      run: bucketAggregate,
+      run: handleAggregate,
     },
     "BUCKET.FINDANDMODIFY": {
       arity: -4,
       flags: slowWriteFlags,
       summary: "Changes or deletes one document and returns it",
-      run: bucketFindAndModify,
+      run: handleFindAndModify,
     },
     "BUCKET.EXPLAIN": {
       arity: -3,
       flags: slowReadFlags,
       summary: "Returns the plan of a query",
-      run: bucketExplain,
+      run: handleExplainQuery,
     },
     "BUCKET.VECTOR": {
       arity: -4,
       flags: slowReadFlags,
       summary: "Finds the documents with the most similar vectors",
-      run: bucketVectorSearch,
+      run: handleVectorSearch,
     },
     "BUCKET.WATCH": {
       arity: -2,
       flags: ["readonly", "blocking"],
       summary: "Waits for changes of documents",
-      run: bucketWatch,
+      run: handleWatchBucket,
     },
     "BUCKET.INDEX": {
       flags: slowWriteFlags,

@@ -1,15 +1,15 @@
 /** Implements CLIENT, which configures this connection and manages other connections. */
 import type { Client } from "../../clients.ts";
-import { clientFilter } from "../client-filters.ts";
+import { parseClientFilter } from "../client-filters.ts";
 import type { ClientFilter } from "../client-filters.ts";
-import { clientLine } from "../client-line.ts";
+import { formatClientInfo } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
 import { notAnIntegerError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { defineCommands, isKeyword, keyAt } from "./arguments.ts";
-import { checkedClientName } from "./connection.ts";
+import { validateClientName } from "./connection.ts";
 import { trackingSubcommands } from "./tracking.ts";
 
 const subcommands: Subcommands = {
@@ -22,7 +22,9 @@ const subcommands: Subcommands = {
     arity: 2,
     summary: "Describes this connection",
     run: (client, _args, reply) => {
-      reply.verbatim(`${clientLine(client, client.server.clients.hasExclusiveTransaction)}\n`);
+      reply.verbatim(
+        `${formatClientInfo(client, client.server.clients.hasExclusiveTransaction)}\n`,
+      );
     },
   },
   list: { arity: -2, summary: "Describes all connections", run: list },
@@ -36,7 +38,7 @@ const subcommands: Subcommands = {
     arity: 3,
     summary: "Sets the name of the connection",
     run: (client, [name], reply) => {
-      client.name = checkedClientName(String(name));
+      client.name = validateClientName(String(name));
       reply.ok();
     },
   },
@@ -99,11 +101,11 @@ function list({ server }: RespClient, args: readonly Buffer[], reply: ReplyWrite
     for (let at = 0; at < args.length; at += 2) {
       const value = String(args[at + 1]);
       if (isKeyword(args[at], "ID")) clientId(value);
-      filters.push(clientFilter(String(args[at]), value));
+      filters.push(parseClientFilter(String(args[at]), value));
     }
   }
   const chosen = clients.all.filter((each) => filters.every((filter) => filter(each)));
-  reply.verbatim(chosen.map((each) => `${clientLine(each, isHeld)}\n`).join(""));
+  reply.verbatim(chosen.map((each) => `${formatClientInfo(each, isHeld)}\n`).join(""));
 }
 
 function clientId(text: string): number {
@@ -130,7 +132,7 @@ function kill(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
     const value = texts[at + 1] ?? "";
     if (isKeyword(args[at], "USER")) checkUser(client, keyAt(args, at + 1));
     if (isKeyword(args[at], "SKIPME")) skipMe = yesNo(value);
-    else filters.push(clientFilter(texts[at] ?? "", value));
+    else filters.push(parseClientFilter(texts[at] ?? "", value));
   }
   const victims = all.filter((each) => filters.every((filter) => filter(each)));
   const killed = victims.filter((each) => !(skipMe && each === client));

@@ -2,12 +2,12 @@
  * Implements CLUSTER for Redis Cluster clients. With one shard, the leader owns every slot and the
  * followers appear as its replicas. With several shards, the slot map assigns the slots.
  */
-import { keySlot, SLOT_COUNT } from "../../../base/crc16.ts";
+import { hashSlotOfKey, HASH_SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
 import type { RespClient } from "../command.ts";
 import { knownShards, nodeId } from "../known-nodes.ts";
-import { ReplyError, TransactionError } from "../reply-error.ts";
+import { ReplyError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
@@ -24,7 +24,7 @@ const subcommands: Subcommands = {
   keyslot: {
     arity: 3,
     summary: "Returns the hash slot of a key",
-    run: (_client, args, reply) => reply.integer(keySlot(argumentAt(args, 0))),
+    run: (_client, args, reply) => reply.integer(hashSlotOfKey(argumentAt(args, 0))),
   },
   slots: { arity: 2, summary: "Returns the slots of each node", run: slots },
   shards: { arity: 2, summary: "Returns the shards and their nodes", run: shards },
@@ -140,8 +140,8 @@ function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWri
 /**
  * Returns the slot argument of CLUSTER COUNTKEYSINSLOT or GETKEYSINSLOT, or -1 if it is invalid.
  */
-export function slotArgument([, slot]: readonly Buffer[]): number {
-  return /^\d{1,5}$/.test(String(slot)) && Number(String(slot)) < SLOT_COUNT
+export function parseHashSlotArgument([, slot]: readonly Buffer[]): number {
+  return /^\d{1,5}$/.test(String(slot)) && Number(String(slot)) < HASH_SLOT_COUNT
     ? Number(String(slot))
     : -1;
 }
@@ -154,26 +154,26 @@ function keysInSlot({ session }: RespClient, slot: number, countMax: number): re
   const { keys, next } = listKeys(session.view(), session.keys(), page);
   if (next !== undefined) {
     const text = `ERR Slots cannot be listed with more than ${SLOT_SCAN_KEYS_MAX} keys`;
-    throw new TransactionError(text);
+    throw new TransactionAbortError(text);
   }
   const found: Key[] = [];
   for (const { key } of keys) {
     if (found.length >= countMax) break;
-    if (keySlot(Buffer.from(key, "latin1")) === slot) found.push(key);
+    if (hashSlotOfKey(Buffer.from(key, "latin1")) === slot) found.push(key);
   }
   return found;
 }
 
 function countKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const slot = integerAt(args, 0);
-  if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError("ERR Invalid slot");
+  if (slot < 0 || slot >= HASH_SLOT_COUNT) throw new ReplyError("ERR Invalid slot");
   reply.integer(keysInSlot(client, slot, Number.POSITIVE_INFINITY).length);
 }
 
 function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const slot = integerAt(args, 0);
   const count = integerAt(args, 1);
-  if (slot < 0 || slot >= SLOT_COUNT || count < 0) {
+  if (slot < 0 || slot >= HASH_SLOT_COUNT || count < 0) {
     throw new ReplyError("ERR Invalid slot or number of keys");
   }
   const keys = keysInSlot(client, slot, count);
@@ -184,8 +184,8 @@ function info(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
   const known = knownShards(client);
   const lines = {
     cluster_state: known.every(({ isUp }) => isUp) ? "ok" : "fail",
-    cluster_slots_assigned: SLOT_COUNT,
-    cluster_slots_ok: SLOT_COUNT,
+    cluster_slots_assigned: HASH_SLOT_COUNT,
+    cluster_slots_ok: HASH_SLOT_COUNT,
     cluster_slots_pfail: 0,
     cluster_slots_fail: 0,
     cluster_known_nodes: known.flatMap(({ nodes }) => nodes).length,

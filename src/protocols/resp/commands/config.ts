@@ -8,7 +8,7 @@ import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
 import { DATABASE_COUNT } from "../../../models/namespaces/databases.ts";
-import { zeroCounts } from "../../clients.ts";
+import { initialClientCounters } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient, RespServer } from "../command.ts";
 import { requestLimits } from "../parser.ts";
@@ -148,7 +148,7 @@ const subcommands: Subcommands = {
     arity: 2,
     summary: "Resets the statistics",
     run: ({ server }, _args, reply) => {
-      Object.assign(server.clients.counts, zeroCounts());
+      Object.assign(server.clients.counts, initialClientCounters());
       server.clients.stats.reset();
       const { keyspaceEvents } = server.engine;
       keyspaceEvents.expiredKeys = 0;

@@ -4,7 +4,7 @@ import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { databasePath } from "../../../models/namespaces/databases.ts";
 import { admitLogin } from "../admit-command.ts";
-import { clientLine } from "../client-line.ts";
+import { formatClientInfo } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
 import { databaseAt } from "../database-arguments.ts";
 import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
@@ -143,7 +143,7 @@ function authenticate(client: RespClient, user: string, password: string): void 
       context: "toplevel",
       object: "AUTH",
       user,
-      client: clientLine(client, client.server.clients.hasExclusiveTransaction),
+      client: formatClientInfo(client, client.server.clients.hasExclusiveTransaction),
       at: client.server.clock.now(),
     });
     throw new ReplyError("WRONGPASS invalid username-password pair or user is disabled.");
@@ -163,7 +163,7 @@ function hello(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
         "the RESP protocol version at the same time",
     );
   }
-  if (options.name !== undefined) client.name = checkedClientName(options.name);
+  if (options.name !== undefined) client.name = validateClientName(options.name);
   setVersion(client, reply, version);
   if (options.password !== undefined) admitLogin(client);
   reply.value({
@@ -219,7 +219,7 @@ function setVersion(client: RespClient, reply: ReplyWriter, version: 2 | 3): voi
 }
 
 /** Throws for a name with blanks or control characters: CLIENT LIST could not show it. */
-export function checkedClientName(name: string): string {
+export function validateClientName(name: string): string {
   if (/^[!-~]*$/.test(name)) return name;
   throw new ReplyError("ERR Client names cannot contain spaces, newlines or special characters.");
 }

@@ -26,8 +26,8 @@ import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-even
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import type { RespClient } from "../command.ts";
-import { EventFeeds } from "../event-feeds.ts";
-import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
+import { EventSubscriptions } from "../event-feeds.ts";
+import { errorText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands, isKeyword } from "./arguments.ts";
@@ -91,7 +91,7 @@ async function subscribe(
     subscriptionId: options.text("NAME"),
     from: options.text("FROM"),
   });
-  const name = await EventFeeds.of(client).open({
+  const name = await EventSubscriptions.of(client).open({
     topic,
     batchSize: 1,
     ...given,
@@ -105,11 +105,11 @@ async function unsubscribe(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const isClosed = await EventFeeds.of(client).close(new ArgumentReader(args).text());
+  const isClosed = await EventSubscriptions.of(client).close(new ArgumentReader(args).text());
   reply.integer(isClosed ? 1 : 0);
 }
 
-export function parseAck(args: readonly Buffer[]): SettleRequest {
+export function parseAck(args: readonly Buffer[]): DeliveryOutcomeRequest {
   if (args.some((arg) => isKeyword(arg, "RESULT"))) {
     const words = new ArgumentReader(args);
     const id = words.text();
@@ -120,7 +120,7 @@ export function parseAck(args: readonly Buffer[]): SettleRequest {
   return { ids, outcome: { ok: true } };
 }
 
-export function parseNack(args: readonly Buffer[]): SettleRequest {
+export function parseNack(args: readonly Buffer[]): DeliveryOutcomeRequest {
   const [delivery, ...texts] = args as [Buffer, ...Buffer[]];
   const isFinal = texts.at(-1)?.toString("latin1") === "FINAL";
   if (isFinal) texts.pop();
@@ -140,7 +140,7 @@ function postpone(
   return ("postponesKey" in answer.outcome ? settleAndWait : settle)(client, answer, reply);
 }
 
-export function parsePostpone(args: readonly Buffer[], isInside: boolean): SettleRequest {
+export function parsePostpone(args: readonly Buffer[], isInside: boolean): DeliveryOutcomeRequest {
   const postponesKey = args.length === 3 && isKeyword(args[2] as Buffer, "KEY");
   const words = new ArgumentReader(postponesKey ? args.slice(0, 2) : args);
   const ids = [words.text()];
@@ -170,7 +170,7 @@ async function extend(
 }
 
 /** A parsed ACK, NACK or POSTPONE: the deliveries and their outcome. */
-export interface SettleRequest {
+export interface DeliveryOutcomeRequest {
   readonly ids: readonly string[];
   readonly outcome: EncodedDeliveryOutcome;
 }
@@ -181,7 +181,7 @@ export interface SettleRequest {
  */
 function settle(
   client: RespClient,
-  wanted: SettleRequest,
+  wanted: DeliveryOutcomeRequest,
   reply: ReplyWriter,
 ): void | Promise<void> {
   const { session } = client;
@@ -204,7 +204,7 @@ function settle(
  */
 async function settleAndWait(
   { server }: RespClient,
-  { ids, outcome }: SettleRequest,
+  { ids, outcome }: DeliveryOutcomeRequest,
   reply: ReplyWriter,
 ): Promise<void> {
   const { encoded } = server.engine;
@@ -219,7 +219,7 @@ async function settleAndWait(
  */
 function settleInTransaction(
   { server, session }: RespClient,
-  { ids, outcome }: SettleRequest,
+  { ids, outcome }: DeliveryOutcomeRequest,
   reply: ReplyWriter,
 ): void {
   const count = session.writeAtCommit((tx) => {
@@ -227,7 +227,7 @@ function settleInTransaction(
     try {
       for (const id of ids) endDeliveryInTransaction(events, id, outcome);
     } catch (error) {
-      throw new TransactionError(errorText(error));
+      throw new TransactionAbortError(errorText(error));
     }
     return ids.length;
   });

@@ -5,13 +5,13 @@ import { swapKeys } from "../../../models/keys/swap-keys.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient } from "../command.ts";
 import { databaseAt } from "../database-arguments.ts";
-import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
+import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { usesClientSideRouting } from "../routing/redirects.ts";
 import {
   defineCommands,
-  firstKey,
-  firstTwoKeys,
+  firstKeyPositions,
+  firstTwoKeyPositions,
   int32At,
   isKeyword,
   keyAt,
@@ -29,7 +29,7 @@ export const databaseCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Moves a key to another database",
-      keys: firstKey,
+      keys: firstKeyPositions,
       findDatabase: (args) => databaseAt(args, 1),
       run: move,
     },
@@ -38,7 +38,7 @@ export const databaseCommands = defineCommands(
       flags: slowWriteFlags,
       since: "6.2.0",
       summary: "Copies a key",
-      keys: firstTwoKeys,
+      keys: firstTwoKeyPositions,
       findDatabase: (args) => copyOptions(args).database,
       run: copy,
     },
@@ -98,7 +98,9 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   // Reject SWAPDB while hash slots move between shards. A move copies one database after another,
   // so it would miss swapped keys.
   if (server.engine.shards !== undefined && branchOf(session).admission.routing.map.isMoving) {
-    throw new TransactionError("TRYAGAIN Cannot swap databases while slots move between shards");
+    throw new TransactionAbortError(
+      "TRYAGAIN Cannot swap databases while slots move between shards",
+    );
   }
   session.write((tx) => {
     swapKeys(tx, first, second);

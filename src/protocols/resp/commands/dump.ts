@@ -7,7 +7,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   int64At,
   integerAt,
   keyAt,
@@ -18,7 +18,7 @@ import {
 import { expiryTime } from "./expiry-options.ts";
 
 export const dumpCommands = defineCommands(
-  { group: "generic", since: "2.6.0", keys: firstKey },
+  { group: "generic", since: "2.6.0", keys: firstKeyPositions },
   {
     dump: {
       arity: 2,

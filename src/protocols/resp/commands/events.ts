@@ -94,7 +94,7 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const replace = hasReplaceOption(options.replace);
   const away = remoteEvents(client, topic);
   if (away !== undefined) {
-    return away.publish(event, options).then((done) => writeReceipt(reply, done, replace));
+    return away.publish(event, options).then((done) => writePublishReceipt(reply, done, replace));
   }
   const { id: namespaceId } = client.session.namespace;
   const expected = expectedOf(client, { topic, id, namespaceId });
@@ -104,7 +104,7 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
       checkDuplicatePrediction(expected, published.duplicate, event);
     return published;
   }, estimateEventBytes(args));
-  if (receipt !== undefined) return writeReceipt(reply, receipt, replace);
+  if (receipt !== undefined) return writePublishReceipt(reply, receipt, replace);
   return expected === "known" && !replace ? reply.simple("DUPLICATE") : reply.queued();
 }
 
@@ -127,7 +127,11 @@ function remoteEvents({ server, session }: RespClient, topic: string): EventsApi
   return shards.topics.isAway(topicRef(id, topic)) ? server.engine.eventsOf(name) : undefined;
 }
 
-export function writeReceipt(reply: ReplyWriter, receipt: PublishReceipt, replace: boolean): void {
+export function writePublishReceipt(
+  reply: ReplyWriter,
+  receipt: PublishReceipt,
+  replace: boolean,
+): void {
   reply.map(replace ? 5 : 4);
   writeIntegerEntry(reply, "partition", receipt.partition);
   writeIntegerEntry(reply, "offset", receipt.offset);

@@ -87,7 +87,7 @@ export interface ExpiryContext {
 /** Parses the expiry argument of a SET-like command into Unix milliseconds. It must be positive. */
 export function parsePositiveExpiry(text: Buffer, { form, now, command }: ExpiryContext): number {
   const value = parseInt64(text);
-  if (value <= 0n) throw invalidExpireTime(command);
+  if (value <= 0n) throw invalidExpireTimeError(command);
   return expiryTime(value, { form, now, command });
 }
 
@@ -95,18 +95,18 @@ export function parsePositiveExpiry(text: Buffer, { form, now, command }: Expiry
 export function expiryTime(value: bigint, { form, now, command }: ExpiryContext): number {
   const ms = value * BigInt(form.unitMs);
   const at = form.absolute ? ms : ms + BigInt(now);
-  if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTime(command);
+  if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTimeError(command);
   // Clamp the time to the storable range, 1970 to the year 10889. Earlier times have expired
   // anyway.
   return Math.max(1, Math.min(Number(at), keyU48Max));
 }
 
-export function invalidExpireTime(command: string): ReplyError {
+export function invalidExpireTimeError(command: string): ReplyError {
   return new ReplyError(`ERR invalid expire time in '${command}' command`);
 }
 
 /** Parses the NX, XX, GT and LT options of the EXPIRE commands, starting at `args[from]`. */
-export function expireCondition(args: readonly Buffer[], from: number): ExpireCondition {
+export function parseExpireCondition(args: readonly Buffer[], from: number): ExpireCondition {
   const condition = { onlyNone: false, onlySome: false, onlyLater: false, onlyEarlier: false };
   for (let at = from; at < args.length; at++) {
     const word = keywordAt(args, at);

@@ -7,7 +7,7 @@ import { deleteLibrary, flushLibraries } from "../../../engine/scripts/function-
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { tooManyArguments, withSubcommands } from "../subcommands.ts";
+import { tooManyArgumentsError, withSubcommands } from "../subcommands.ts";
 import { argumentAt, defineCommands, isKeyword, keyAt, keywordAt } from "./arguments.ts";
 import { killSubcommand } from "./scripts.ts";
 
@@ -51,7 +51,7 @@ function remove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 }
 
 function flush({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  if (args.length > 1) throw tooManyArguments("function", "flush");
+  if (args.length > 1) throw tooManyArgumentsError("function", "flush");
   if (!args.every((mode) => isKeyword(mode, "SYNC") || isKeyword(mode, "ASYNC"))) {
     throw new ReplyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
   }
@@ -113,7 +113,7 @@ function dump({ server, session }: RespClient, _: readonly Buffer[], reply: Repl
 }
 
 function restore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  if (args.length > 2) throw tooManyArguments("function", "restore");
+  if (args.length > 2) throw tooManyArgumentsError("function", "restore");
   const policy = args.length === 2 ? keywordAt(args, 1) : "APPEND";
   if (policy !== "FLUSH" && policy !== "APPEND" && policy !== "REPLACE") {
     const expected = "value should be either FLUSH, APPEND or REPLACE";

@@ -16,11 +16,11 @@ import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
-  allKeys,
+  allKeyPositions,
   argumentAt,
   defineCommands,
-  firstKey,
-  firstTwoKeys,
+  firstKeyPositions,
+  firstTwoKeyPositions,
   int64At,
   keyAt,
   keysFrom,
@@ -29,7 +29,7 @@ import {
   fastRemoveFlags,
   slowRemoveFlags,
 } from "./arguments.ts";
-import { expireCondition, expiryTime } from "./expiry-options.ts";
+import { parseExpireCondition, expiryTime } from "./expiry-options.ts";
 import type { ExpiryFormat } from "./expiry-options.ts";
 
 const objectKeys: KeyPositions = { first: 2, last: 2, step: 1 };
@@ -41,14 +41,14 @@ const objectWords = [
 ] as const;
 
 export const genericCommands = defineCommands(
-  { group: "generic", keys: firstKey },
+  { group: "generic", keys: firstKeyPositions },
   {
     del: {
       arity: -2,
       flags: slowRemoveFlags,
       since: "1.0.0",
       summary: "Removes keys",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: del,
     },
     unlink: {
@@ -56,7 +56,7 @@ export const genericCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "4.0.0",
       summary: "Removes keys",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: del,
     },
     exists: {
@@ -64,7 +64,7 @@ export const genericCommands = defineCommands(
       flags: fastReadFlags,
       since: "1.0.0",
       summary: "Counts the keys that exist",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: exists,
     },
     touch: {
@@ -72,7 +72,7 @@ export const genericCommands = defineCommands(
       flags: fastReadFlags,
       since: "3.2.1",
       summary: "Counts the keys that exist",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: exists,
     },
     type: {
@@ -150,7 +150,7 @@ export const genericCommands = defineCommands(
       flags: slowRemoveFlags,
       since: "1.0.0",
       summary: "Renames a key; overwrites the destination",
-      keys: firstTwoKeys,
+      keys: firstTwoKeyPositions,
       run: rename,
     },
     renamenx: {
@@ -158,7 +158,7 @@ export const genericCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Renames a key if the new name does not exist",
-      keys: firstTwoKeys,
+      keys: firstTwoKeyPositions,
       run: renamenx,
     },
     object: {
@@ -201,7 +201,7 @@ function type({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 
 function expireAs(form: ExpiryFormat, command: string) {
   return ({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void => {
-    const condition = expireCondition(args, 2);
+    const condition = parseExpireCondition(args, 2);
     const at = session.keys();
     const expiresAt = expiryTime(int64At(args, 1), { form, now: at.now, command });
     const change = { key: keyAt(args, 0), expiresAt, condition };

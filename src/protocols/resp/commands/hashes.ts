@@ -20,7 +20,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   int64At,
   keyAt,
   keysFrom,
@@ -29,11 +29,11 @@ import {
   fastRemoveFlags,
   fastWriteFlags,
 } from "./arguments.ts";
-import { checkedSampleCount, parseSampleCount } from "./member-arguments.ts";
+import { validateSampleCount, parseSampleCount } from "./member-arguments.ts";
 import { hscan } from "./scan.ts";
 
 export const hashCommands = defineCommands(
-  { group: "hash", keys: firstKey },
+  { group: "hash", keys: firstKeyPositions },
   {
     hset: {
       arity: -4,
@@ -249,7 +249,7 @@ function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: Rep
     memberOf: ([name]: HashField) => name,
   };
   const chosen =
-    fields.length === 0 ? [] : randomSample(population, checkedSampleCount(count), random);
+    fields.length === 0 ? [] : randomSample(population, validateSampleCount(count), random);
   if (args.length > 1) writeFields(chosen, reply, args.length === 3);
   else if (chosen[0] === undefined) reply.null();
   else reply.binary(chosen[0][0]);

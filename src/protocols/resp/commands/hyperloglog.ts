@@ -5,9 +5,9 @@ import {
   mergeSketches,
 } from "../../../models/keys/hyperloglog/hyperloglogs.ts";
 import {
-  allKeys,
+  allKeyPositions,
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   keyAt,
   keysFrom,
   slowReadFlags,
@@ -20,7 +20,7 @@ export const hyperLogLogCommands = defineCommands(
   {
     pfadd: {
       flags: fastWriteFlags,
-      keys: firstKey,
+      keys: firstKeyPositions,
       summary: "Adds elements to a HyperLogLog",
       run: ({ session }, args, reply) => {
         const keys = session.keys();
@@ -30,7 +30,7 @@ export const hyperLogLogCommands = defineCommands(
     },
     pfcount: {
       flags: slowReadFlags,
-      keys: allKeys,
+      keys: allKeyPositions,
       summary: "Estimates the number of different elements in HyperLogLogs",
       run: ({ session }, args, reply) => {
         reply.integer(countSketches(session.view(), session.keys(), keysFrom(args, 0)));
@@ -38,7 +38,7 @@ export const hyperLogLogCommands = defineCommands(
     },
     pfmerge: {
       flags: slowWriteFlags,
-      keys: allKeys,
+      keys: allKeyPositions,
       summary: "Merges HyperLogLogs into the first",
       run: ({ session }, args, reply) => {
         const keys = session.keys();

@@ -4,7 +4,7 @@ import { keyTypes } from "../../../models/keys/header.ts";
 import { findMatches, lcsTable, subsequence } from "../../../models/keys/lcs.ts";
 import { getString } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
-import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
+import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { integerAt, keyAt, keywordAt } from "./arguments.ts";
 
@@ -24,7 +24,7 @@ export function lcs({ session }: RespClient, args: readonly Buffer[], reply: Rep
   const second = stringAt(1);
   const options = lcsOptions(args);
   if ((first.length + 1) * (second.length + 1) > CELLS_MAX) {
-    throw new TransactionError(
+    throw new TransactionAbortError(
       "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
     );
   }

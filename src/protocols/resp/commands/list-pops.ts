@@ -9,8 +9,8 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { numKeysSpec } from "../command-keys.ts";
 import {
   defineCommands,
-  firstKey,
-  firstTwoKeys,
+  firstKeyPositions,
+  firstTwoKeyPositions,
   isKeyword,
   keyAt,
   keysFrom,
@@ -18,17 +18,17 @@ import {
   slowWriteFlags,
 } from "./arguments.ts";
 import { firstResult, mayBlock, replyOrBlock, timeoutAt } from "./blocking.ts";
-import { multiPopArguments, parsePopCount } from "./member-arguments.ts";
+import { parseMultiPopArguments, parsePopCount } from "./member-arguments.ts";
 
 const type = keyTypes.list;
-const plainPop = { arity: -2, flags: fastRemoveFlags, keys: firstKey, since: "1.0.0" };
+const plainPop = { arity: -2, flags: fastRemoveFlags, keys: firstKeyPositions, since: "1.0.0" };
 const blockingPop = {
   arity: -3,
   flags: ["write", "noscript", "blocking"],
   keys: { first: 1, last: -2, step: 1 },
   since: "2.0.0",
 } as const;
-const plainMove = { flags: slowWriteFlags, keys: firstTwoKeys };
+const plainMove = { flags: slowWriteFlags, keys: firstTwoKeyPositions };
 const blockingMove = { ...plainMove, flags: [...slowWriteFlags, "noscript", "blocking"] } as const;
 
 export const listPopCommands = defineCommands(
@@ -135,7 +135,7 @@ function bpop(end: ListEnd): CommandHandler {
 
 /** Parses `numkeys key … LEFT|RIGHT [COUNT count]` into the parts of a blocking command. */
 function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const { keys, end, count } = multiPopArguments(args, endAt);
+  const { keys, end, count } = parseMultiPopArguments(args, endAt);
   return {
     keys,
     attempt: (key: Key) => popFrom(client, { key, end, count }),

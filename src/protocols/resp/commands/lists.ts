@@ -19,7 +19,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   integerAt,
   integerAtLeast,
   isKeyword,
@@ -33,7 +33,7 @@ import {
 } from "./arguments.ts";
 
 export const listCommands = defineCommands(
-  { group: "list", keys: firstKey, since: "1.0.0" },
+  { group: "list", keys: firstKeyPositions, since: "1.0.0" },
   {
     lpush: {
       arity: -3,

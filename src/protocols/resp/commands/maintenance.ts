@@ -8,7 +8,7 @@ import { countKeys } from "../../../models/keys/keys.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { tooManyArguments, withSubcommands } from "../subcommands.ts";
+import { tooManyArgumentsError, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { defineCommands, integerAt, isKeyword, keyAt } from "./arguments.ts";
 import { writeOperationCount } from "./info.ts";
@@ -139,7 +139,7 @@ function stats(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter)
 
 function slowlogGet({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const text = String(args[0] ?? "10");
-  if (args.length > 1) throw tooManyArguments("slowlog", "get");
+  if (args.length > 1) throw tooManyArgumentsError("slowlog", "get");
   if (!/^(?:-1|\d{1,18})$/.test(text)) {
     throw new ReplyError("ERR count should be greater than or equal to -1");
   }

@@ -1,7 +1,7 @@
 /** Parses the arguments that hash, list, set and sorted set commands have in common. */
 import { INT64_MAX } from "../../../base/bigints.ts";
 import type { Key } from "../../../base/key.ts";
-import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
+import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import { int64At, integerAtLeast, isKeyword, keysFrom, outOfRangeError } from "./arguments.ts";
 
 /** The maximum size of a random sample in which items may repeat. */
@@ -19,7 +19,7 @@ export function positiveIntegerAt(args: readonly Buffer[], at: number, name: str
 }
 
 /** Parses the arguments of LMPOP and ZMPOP: numkeys key … end [COUNT count]. */
-export function multiPopArguments<End>(
+export function parseMultiPopArguments<End>(
   args: readonly Buffer[],
   endAt: (args: readonly Buffer[], at: number) => End,
 ): { readonly keys: readonly Key[]; readonly end: End; readonly count: number } {
@@ -45,13 +45,13 @@ export function parseSampleCount(args: readonly Buffer[], option: string): numbe
 }
 
 /** Returns `count`, or throws if the sample would be too large. Call it only if the key exists. */
-export function checkedSampleCount(count: number): number {
-  if (count < -REPEATED_MAX) throw new TransactionError("ERR value is out of range");
+export function validateSampleCount(count: number): number {
+  if (count < -REPEATED_MAX) throw new TransactionAbortError("ERR value is out of range");
   return count;
 }
 
 /** Parses the LIMIT option of SINTERCARD and ZINTERCARD, starting at `args[from]`. */
-export function cardinalityLimit(args: readonly Buffer[], from: number): number {
+export function parseCardinalityLimit(args: readonly Buffer[], from: number): number {
   let limit = 0;
   for (let at = from; at < args.length; at += 2) {
     if (!isKeyword(args[at], "LIMIT") || at + 1 === args.length) throw syntaxError();

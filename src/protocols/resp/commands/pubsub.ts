@@ -3,7 +3,7 @@ import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
 import type { CommandHandler } from "../command.ts";
 import { publishMessage } from "../messages.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { tooManyArguments, withSubcommands } from "../subcommands.ts";
+import { tooManyArgumentsError, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { defineCommands } from "./arguments.ts";
 
@@ -158,7 +158,7 @@ function answer(
 
 function listNames(word: string, kind: SubscriptionKind): CommandHandler {
   return (client, [pattern, more], reply) => {
-    if (more !== undefined) throw tooManyArguments("pubsub", word);
+    if (more !== undefined) throw tooManyArgumentsError("pubsub", word);
     const filter = pattern === undefined ? undefined : binary(pattern);
     const { access } = client.account;
     const all = client.server.engine.pubsub.names(kind, filter);

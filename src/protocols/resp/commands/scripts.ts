@@ -7,8 +7,8 @@ import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { needsOtherShards, OtherShardError } from "../routing/script-locality.ts";
-import { scriptCallOf, writeResult } from "../scripts/evaluation.ts";
-import { ScriptCommands } from "../scripts/script-commands.ts";
+import { scriptCallOf, writeScriptResult } from "../scripts/evaluation.ts";
+import { ScriptCommandRunner } from "../scripts/script-commands.ts";
 import { withSubcommands } from "../subcommands.ts";
 import { defineCommands, isKeyword, keyAt, keysFrom } from "./arguments.ts";
 
@@ -109,10 +109,11 @@ function evaluate(
 ): void | Promise<void> {
   const { session, server, router } = client;
   const { name, script, keys, args, isReadOnly, reruns = 0 } = evaluation;
-  const host = new ScriptCommands(client, keys, isReadOnly);
+  const host = new ScriptCommandRunner(client, keys, isReadOnly);
   const { length } = reply;
   const { context } = session;
-  const convert = (result: Value, version: RespVersion) => writeResult(result, reply, version);
+  const convert = (result: Value, version: RespVersion) =>
+    writeScriptResult(result, reply, version);
   try {
     const hasFailed = server.engine.scripts.run(session, { script, keys, args, host, convert });
     if (hasFailed) server.clients.stats.countsFor(name).failed++;

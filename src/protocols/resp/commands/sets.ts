@@ -18,10 +18,10 @@ import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
-  allKeys,
+  allKeyPositions,
   defineCommands,
-  firstKey,
-  firstTwoKeys,
+  firstKeyPositions,
+  firstTwoKeyPositions,
   keyAt,
   keysFrom,
   fastReadFlags,
@@ -31,8 +31,8 @@ import {
   slowWriteFlags,
 } from "./arguments.ts";
 import {
-  checkedSampleCount,
-  cardinalityLimit,
+  validateSampleCount,
+  parseCardinalityLimit,
   countUpTo,
   parsePopCount,
   positiveIntegerAt,
@@ -41,7 +41,7 @@ import {
 import { collectIfAllShort, scanElements } from "./scan.ts";
 
 export const setCommands = defineCommands(
-  { group: "set", keys: firstKey },
+  { group: "set", keys: firstKeyPositions },
   {
     sadd: {
       arity: -3,
@@ -90,7 +90,7 @@ export const setCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Moves a member to another set",
-      keys: firstTwoKeys,
+      keys: firstTwoKeyPositions,
       run: smove,
     },
     spop: {
@@ -119,7 +119,7 @@ export const setCommands = defineCommands(
       flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns the intersection of sets",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: combining("inter"),
     },
     sunion: {
@@ -127,7 +127,7 @@ export const setCommands = defineCommands(
       flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns the union of sets",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: combining("union"),
     },
     sdiff: {
@@ -135,7 +135,7 @@ export const setCommands = defineCommands(
       flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns the members of the first set that the others lack",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: combining("diff"),
     },
     sinterstore: {
@@ -143,7 +143,7 @@ export const setCommands = defineCommands(
       flags: slowWriteFlags,
       since: "1.0.0",
       summary: "Stores the intersection of sets",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: storing("inter"),
     },
     sunionstore: {
@@ -151,7 +151,7 @@ export const setCommands = defineCommands(
       flags: slowWriteFlags,
       since: "1.0.0",
       summary: "Stores the union of sets",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: storing("union"),
     },
     sdiffstore: {
@@ -159,7 +159,7 @@ export const setCommands = defineCommands(
       flags: slowWriteFlags,
       since: "1.0.0",
       summary: "Stores the members of the first set that the others lack",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: storing("diff"),
     },
     sintercard: {
@@ -217,7 +217,7 @@ function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWr
   if (args.length > 2) throw syntaxError();
   const count = args.length === 2 ? parseSampleCount(args, "") : 1;
   const { random } = client.session;
-  const members = setAt(client, args)?.sample(checkedSampleCount(count), random) ?? [];
+  const members = setAt(client, args)?.sample(validateSampleCount(count), random) ?? [];
   if (args.length === 2) reply.binaries(members);
   else if (members[0] === undefined) reply.null();
   else reply.binary(members[0]);
@@ -269,7 +269,7 @@ function sintercard(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   if (count >= args.length) {
     throw new ReplyError("ERR Number of keys can't be greater than number of args");
   }
-  const limit = cardinalityLimit(args, 1 + count);
+  const limit = parseCardinalityLimit(args, 1 + count);
   const sets = Array.from({ length: count }, (_, at) => setAt(client, args, 1 + at));
   reply.integer(countUpTo(combineSets("inter", sets), limit));
 }

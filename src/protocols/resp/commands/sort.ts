@@ -9,7 +9,7 @@ import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import {
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   integerAt,
   keyAt,
   slowReadFlags,
@@ -22,7 +22,7 @@ const keySearch = { begin: unknown, find: unknown };
 const optionArguments = new Map(Object.entries({ LIMIT: 2, BY: 1, GET: 1, STORE: 1 }));
 
 export const sortCommands = defineCommands(
-  { group: "generic", arity: -2, keys: firstKey, keySearch },
+  { group: "generic", arity: -2, keys: firstKeyPositions, keySearch },
   {
     sort: {
       flags: [...slowWriteFlags, "movablekeys"],

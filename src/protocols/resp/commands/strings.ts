@@ -22,12 +22,12 @@ import type { RespClient } from "../command.ts";
 import { arityError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
-  allKeys,
+  allKeyPositions,
   argumentAt,
-  everySecondKey,
+  alternatingKeyPositions,
   defineCommands,
-  firstKey,
-  firstTwoKeys,
+  firstKeyPositions,
+  firstTwoKeyPositions,
   int64At,
   integerAt,
   keyAt,
@@ -43,7 +43,7 @@ import type { ParsedSetOptions, ExpiryFormat } from "./expiry-options.ts";
 import { lcs } from "./lcs.ts";
 
 export const stringCommands = defineCommands(
-  { group: "string", keys: firstKey },
+  { group: "string", keys: firstKeyPositions },
   {
     get: {
       arity: 2,
@@ -107,7 +107,7 @@ export const stringCommands = defineCommands(
       flags: fastReadFlags,
       since: "1.0.0",
       summary: "Returns the strings of several keys",
-      keys: allKeys,
+      keys: allKeyPositions,
       run: mget,
     },
     mset: {
@@ -115,7 +115,7 @@ export const stringCommands = defineCommands(
       flags: slowWriteFlags,
       since: "1.0.1",
       summary: "Stores several strings at once",
-      keys: everySecondKey,
+      keys: alternatingKeyPositions,
       run: mset,
     },
     msetnx: {
@@ -123,7 +123,7 @@ export const stringCommands = defineCommands(
       flags: slowWriteFlags,
       since: "1.0.1",
       summary: "Stores several strings if none of the keys exists",
-      keys: everySecondKey,
+      keys: alternatingKeyPositions,
       run: msetnx,
     },
     append: {
@@ -203,7 +203,7 @@ export const stringCommands = defineCommands(
       flags: slowReadFlags,
       since: "7.0.0",
       summary: "Finds the longest common subsequence of two strings",
-      keys: firstTwoKeys,
+      keys: firstTwoKeyPositions,
       run: lcs,
     },
   },

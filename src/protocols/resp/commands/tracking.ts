@@ -2,7 +2,7 @@
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { ClientTracking } from "../client-tracking.ts";
-import type { RespClient, Tracking, TrackingOptions } from "../command.ts";
+import type { RespClient, ClientTrackingState, TrackingOptions } from "../command.ts";
 import { notAnIntegerError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { Subcommands } from "../subcommands.ts";
@@ -196,7 +196,7 @@ function trackingInfo(client: RespClient, _args: readonly Buffer[], reply: Reply
   reply.binaries(prefixes);
 }
 
-function flagsOf({ options, isChosen, isBroken }: Tracking): readonly string[] {
+function flagsOf({ options, isChosen, isBroken }: ClientTrackingState): readonly string[] {
   const { prefixes, choice, skipsOwn } = options;
   const chosen = choice === "optin" ? "caching-yes" : "caching-no";
   return [

@@ -16,7 +16,7 @@ import { checkToken, recordCommitted } from "../../../models/commits/commit-toke
 import { versionOfStamp } from "../../../shard/stamps.ts";
 import type { RespClient } from "../command.ts";
 import { MultiQueue } from "../multi-queue.ts";
-import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
+import { errorText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { defineCommands } from "./arguments.ts";
 
@@ -186,7 +186,7 @@ function storeExecToken(session: Session, token: Key | undefined): Uint8Array {
     }
     return session.write((tx) => recordCommitted(tx, token));
   } catch (error) {
-    throw new TransactionError(errorText(error));
+    throw new TransactionAbortError(errorText(error));
   }
 }
 

@@ -24,7 +24,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   keyAt,
   fastReadFlags,
   fastWriteFlags,
@@ -70,7 +70,7 @@ const types: readonly NumberType[] = [
 ];
 
 export const zmapNumberCommands = defineCommands(
-  { group: "zmap", since, keys: firstKey },
+  { group: "zmap", since, keys: firstKeyPositions },
   Object.fromEntries(types.flatMap(commandsOf)),
 );
 

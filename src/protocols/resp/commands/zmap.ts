@@ -22,7 +22,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   keyAt,
   fastReadFlags,
   slowReadFlags,
@@ -42,7 +42,7 @@ const rangeCommand = { command: "zgetrange", categories: ["read", "zmap", "slow"
 const RANGE_ARGUMENTS_MAX = 9;
 
 export const zmapCommands = defineCommands(
-  { group: "zmap", since, keys: firstKey },
+  { group: "zmap", since, keys: firstKeyPositions },
   {
     ZSET: {
       arity: 3,

@@ -5,13 +5,13 @@ import { checkAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { notAnIntegerError, syntaxError, unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { defineCommands, firstKey, isKeyword, keyAt } from "./arguments.ts";
+import { defineCommands, firstKeyPositions, isKeyword, keyAt } from "./arguments.ts";
 
 /** The maximum timeout, which is the longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 export const zwatchCommands = defineCommands(
-  { group: "zmap", keys: firstKey },
+  { group: "zmap", keys: firstKeyPositions },
   {
     ZWATCH: {
       arity: -2,

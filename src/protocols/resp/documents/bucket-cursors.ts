@@ -165,7 +165,7 @@ export class BucketCursors {
 }
 
 /** Writes a batch together with its cursor id. */
-export function writeBatch(reply: ReplyWriter, id: number, batch: CursorBatch): void {
+export function writeCursorBatch(reply: ReplyWriter, id: number, batch: CursorBatch): void {
   if (reply.version === 2) {
     reply.array(2);
     reply.integer(batch.isOver ? -1 : id);

@@ -37,7 +37,7 @@ export function bucketTypeName(type: number): string {
   return typeWords.get(type) ?? "UNKNOWN";
 }
 
-export function noSuchBucket(name: string): ReplyError {
+export function noSuchBucketError(name: string): ReplyError {
   return new ReplyError(`NOSUCHBUCKET No such bucket: '${name}'`);
 }
 
@@ -45,7 +45,7 @@ export function bucketBeingRemovedError(name: string): ReplyError {
   return new ReplyError(`BUCKETBEINGREMOVED Bucket '${name}' is being removed`);
 }
 
-export function noSuchIndex(name: string): ReplyError {
+export function noSuchIndexError(name: string): ReplyError {
   return new ReplyError(`NOSUCHINDEX No such index: '${name}'`);
 }
 
@@ -69,7 +69,7 @@ function bucketError(error: unknown, bucket: string): unknown {
   if (!isCronosError(error)) return error;
   switch (mongoCodeOf(error)) {
     case mongoCodes.NamespaceNotFound:
-      return noSuchBucket(bucket);
+      return noSuchBucketError(bucket);
     case mongoCodes.NamespaceExists:
       return new ReplyError(`BUCKETALREADYEXISTS Bucket already exists: ${bucket}`);
     case mongoCodes.DuplicateKey:

@@ -81,9 +81,9 @@ export function parseBucketOptions(
   let at = from;
   while (at < args.length) {
     const word = keywordAt(args, at) as BucketOptionName;
-    if (!Object.hasOwn(parsers, word)) throw unknownArgument(word);
+    if (!Object.hasOwn(parsers, word)) throw unknownArgumentError(word);
     if (!words.includes(word)) throw new ReplyError(`ERR '${word}' is an unsupported argument`);
-    if (seen.has(word)) throw duplicateArgument(word);
+    if (seen.has(word)) throw duplicateArgumentError(word);
     seen.add(word);
     const [count, parse] = parsers[word];
     Object.assign(options, parse(args.slice(at + 1)));
@@ -99,11 +99,11 @@ export function parseBucketOptions(
   return options;
 }
 
-export function unknownArgument(word: string): ReplyError {
+export function unknownArgumentError(word: string): ReplyError {
   return new ReplyError(`ERR Unknown '${word}' argument`);
 }
 
-export function duplicateArgument(word: string): ReplyError {
+export function duplicateArgumentError(word: string): ReplyError {
   return new ReplyError(`ERR Duplicate '${word}' argument`);
 }
 

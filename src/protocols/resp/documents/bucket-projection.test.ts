@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended-json.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { bucketProjection } from "./bucket-projection.ts";
+import { compileBucketProjection } from "./bucket-projection.ts";
 
 function projected(spec: string, filter: string, document: string): string {
   const query = { filter: parseExtendedDocument(filter, { isQuery: true }) };
-  const projection = bucketProjection(parseExtendedDocument(spec), query);
+  const projection = compileBucketProjection(parseExtendedDocument(spec), query);
   return printExtendedJson(projection.whole(encodeDocument(parseExtendedDocument(document))));
 }
 
-test("bucketProjection() projects the matching element for $", () => {
+test("compileBucketProjection() projects the matching element for $", () => {
   const document = '{"n": 1, "u": {"g": [70, 87, 90], "h": 2}}';
   const cases: readonly (readonly [spec: string, filter: string, expected: string])[] = [
     ['{"u.g.$": 1}', '{"u.g": {"$gte": 85}}', '{"u":{"g":[87]}}'],
@@ -24,7 +24,7 @@ test("bucketProjection() projects the matching element for $", () => {
   }
 });
 
-test("bucketProjection() rejects invalid specifications", () => {
+test("compileBucketProjection() rejects invalid specifications", () => {
   const cases: readonly (readonly [spec: string, message: RegExp])[] = [
     ['{"a.$": 1, "b.$": 1}', /Only one positional/],
     ['{"a.$.b": 1}', /must be at the end of the path/],

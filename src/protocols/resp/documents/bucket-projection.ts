@@ -14,7 +14,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { ReplyError } from "../reply-error.ts";
-import { elementFinder } from "./matched-element.ts";
+import { compileElementFinder } from "./matched-element.ts";
 
 export interface BucketProjection {
   /** The projection to pass to the engine. If undefined, the engine returns whole documents. */
@@ -37,7 +37,7 @@ const nothing: BucketProjection = {
   whole: (document) => document,
 };
 
-export function bucketProjection(
+export function compileBucketProjection(
   spec: BsonDocument | undefined,
   { filter, collation }: ProjectedQuery,
 ): BucketProjection {
@@ -51,7 +51,7 @@ export function bucketProjection(
   }
   checkPositional(spec, positional);
   const array = path.slice(0, -2);
-  const findElement = elementFinder(filter, array, collation);
+  const findElement = compileElementFinder(filter, array, collation);
   const fields = Array.from(spec, ([name, value]): [string, BsonValue] => {
     return name === path ? [array, value] : [name, value];
   });

@@ -21,8 +21,8 @@ import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { ReplyError } from "../reply-error.ts";
 import { isOperator } from "./bucket-filter.ts";
 import { parseDocumentOrArray } from "./document-forms.ts";
-import { elementFinder } from "./matched-element.ts";
-import type { FindElement } from "./matched-element.ts";
+import { compileElementFinder } from "./matched-element.ts";
+import type { ElementFinder } from "./matched-element.ts";
 
 export interface BucketUpdate {
   readonly update: BsonDocument | BsonArray;
@@ -152,7 +152,7 @@ class PathTranslator {
   readonly #update: BsonDocument;
   readonly #arrayFilters: BsonArray;
   readonly #query: UpdateQuery;
-  readonly #finders = new Map<string, FindElement | undefined>();
+  readonly #finders = new Map<string, ElementFinder | undefined>();
 
   constructor(update: BsonDocument, arrayFilters: BsonArray, query: UpdateQuery) {
     this.#update = update;
@@ -214,7 +214,7 @@ class PathTranslator {
     const key = array.join(".");
     if (!this.#finders.has(key)) {
       const { filter, collation } = this.#query;
-      this.#finders.set(key, elementFinder(filter, key, collation));
+      this.#finders.set(key, compileElementFinder(filter, key, collation));
     }
     const findElement = this.#finders.get(key);
     if (findElement === undefined || names.includes("$", at + 1)) {

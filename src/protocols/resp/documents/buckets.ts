@@ -8,12 +8,12 @@ import { argumentAt, keywordAt } from "../commands/arguments.ts";
 import { knownNodes } from "../known-nodes.ts";
 import { notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withBucketErrors, noSuchBucket } from "./bucket-errors.ts";
+import { withBucketErrors, noSuchBucketError } from "./bucket-errors.ts";
 import {
   parseCollationOption,
-  duplicateArgument,
+  duplicateArgumentError,
   optionValueError,
-  unknownArgument,
+  unknownArgumentError,
 } from "./bucket-options.ts";
 import { isBson, parseNewDocument, writeIds } from "./document-forms.ts";
 import { parseIndexSchema } from "./index-schema.ts";
@@ -43,8 +43,8 @@ function parseCreateOptions(args: readonly Buffer[]): NewBucket {
   let schema: Buffer | undefined;
   for (let at = 1; at < args.length; at++) {
     const word = keywordAt(args, at);
-    if (!createWords.has(word)) throw unknownArgument(word);
-    if (seen.has(word)) throw duplicateArgument(word);
+    if (!createWords.has(word)) throw unknownArgumentError(word);
+    if (seen.has(word)) throw duplicateArgumentError(word);
     seen.add(word);
     if (word === "SHARDS") at = afterShards(args, at + 1) - 1;
     else if (word === "COLLATION") collation = parseCollationOption(args[++at]);
@@ -73,7 +73,7 @@ function afterShards(args: readonly Buffer[], from: number): number {
   return at;
 }
 
-export function bucketCreate(
+export function handleCreateBucket(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -95,7 +95,7 @@ export function bucketCreate(
   reply.ok();
 }
 
-export function bucketDivide(
+export function handleDivideBucket(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -105,13 +105,17 @@ export function bucketDivide(
   return documents.divide(client.session.context, name, key).then(() => reply.ok());
 }
 
-export function bucketList(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
+export function handleListBuckets(
+  client: RespClient,
+  _args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const buckets = documentServiceOf(client).listBuckets(client.session.context);
   reply.value(buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
 }
 
 /** Replies with the number of each shard of the bucket, and the nodes that accept its commands. */
-export function bucketLocate(
+export function handleLocateBucket(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -121,7 +125,7 @@ export function bucketLocate(
   reply.value(layout.shards.flatMap((shard) => [shard, leader ?? "", others]));
 }
 
-export function bucketRemove(
+export function handleRemoveBucket(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -131,11 +135,15 @@ export function bucketRemove(
   reply.ok();
 }
 
-export function bucketPurge(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function handlePurgeBucket(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const name = parseBucketName(argumentAt(args, 0));
   const documents = documentServiceOf(client);
   const found = documents.findBucket(client.session.context, name);
-  if (found === undefined) throw noSuchBucket(name);
+  if (found === undefined) throw noSuchBucketError(name);
   if (!found.isRemoved) throw new ReplyError(`ERR Bucket '${name}' is not removed`);
   withBucketErrors(name, () => documents.purgeBucket(client.session.context, name));
   reply.ok();
@@ -148,13 +156,13 @@ function withoutDocs(argument: Buffer): ReplyError | undefined {
 }
 
 /** Inserts documents, and creates the bucket if it does not exist. */
-export function bucketInsert(
+export function handleInsertDocuments(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
   const word = args.length > 1 ? keywordAt(args, 1) : "DOCS";
-  if (word !== "DOCS") throw withoutDocs(argumentAt(args, 1)) ?? unknownArgument(word);
+  if (word !== "DOCS") throw withoutDocs(argumentAt(args, 1)) ?? unknownArgumentError(word);
   if (args.length < 3) throw new ReplyError("ERR No documents provided");
   const name = parseBucketName(argumentAt(args, 0));
   findBucket(client, name);

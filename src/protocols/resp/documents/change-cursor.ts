@@ -19,32 +19,32 @@ import { waitForWriteAdmission } from "../command-writes.ts";
 import { andThen, expectSync } from "../../../engine/documents/maybe-promise.ts";
 import type { DocumentsCursorOptions } from "./find.ts";
 import { isReplyError, ReplyError } from "../reply-error.ts";
-import { portableError } from "../transaction-failure.ts";
+import { toSerializableError } from "../transaction-failure.ts";
 
 /**
  * Changes the documents that still match, and returns their ids. It runs inside
  * Documents.atomically(), so a batch is all or nothing.
  */
-export type ChangeDocuments = (
+export type DocumentBatchMutator = (
   context: CallContext,
   documents: readonly Buffer[],
 ) => MaybePromise<readonly BsonValue[]>;
 
-export interface ChangeCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
+export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
   readonly context: CallContext;
   /** Whether all batches run in one command, with a single reply (the ALL option). */
   readonly isAll: boolean;
-  readonly change: ChangeDocuments;
+  readonly change: DocumentBatchMutator;
   /** The upsert to run if no document matches. */
   readonly onNone?: AtomicCallback<readonly BsonValue[]> | undefined;
 }
 
-export class ChangeCursor implements BucketCursor {
-  readonly #options: ChangeCursorOptions;
+export class UpdateOrDeleteCursor implements BucketCursor {
+  readonly #options: UpdateOrDeleteCursorOptions;
   readonly #found: LookaheadCursor;
   #isFirst = true;
 
-  constructor(options: ChangeCursorOptions) {
+  constructor(options: UpdateOrDeleteCursorOptions) {
     this.#options = options;
     this.#found = new LookaheadCursor(options.found);
   }
@@ -85,7 +85,7 @@ export class ChangeCursor implements BucketCursor {
       if (ids.length === 0) throw error;
       // Abort the transaction: earlier batches may span shards, where they cannot be undone
       // separately.
-      context.transaction?.end(portableError(error));
+      context.transaction?.end(toSerializableError(error));
       if (context.isAutocommit && isReplyError(error)) {
         throw new ReplyError(error.message + PARTLY_APPLIED_NOTE);
       }

@@ -21,7 +21,7 @@ import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
 const PLANNER_VERSION = 1;
 
-export function bucketExplain(
+export function handleExplainQuery(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,

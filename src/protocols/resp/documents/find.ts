@@ -25,19 +25,19 @@ import { andThen } from "../../../engine/documents/maybe-promise.ts";
 /** The maximum length of a filter in the output of BUCKET.CURSORS. */
 const QUERY_LENGTH_MAX = 1_000;
 
-export interface Query {
+export interface ParsedBucketFilter {
   /** The filter, in MongoDB's format. */
   readonly filter: BsonDocument;
   /** The filter as readable JSON, which is formatted lazily. */
   readonly text: string;
 }
 
-export function parseQueryArgument(argument: Buffer): Query {
+export function parseQueryArgument(argument: Buffer): ParsedBucketFilter {
   return new GivenQuery(parseDocumentArgument(argument, "Query"));
 }
 
 /** This is a class because creating an object literal with a getter takes a microsecond. */
-class GivenQuery implements Query {
+class GivenQuery implements ParsedBucketFilter {
   readonly filter: BsonDocument;
   readonly #given: BsonDocument;
 
@@ -67,7 +67,7 @@ export function collationFor(
 
 export interface FindArguments {
   readonly bucket: OpenBucket;
-  readonly asked: Query;
+  readonly asked: ParsedBucketFilter;
   readonly options: BucketOptions;
 }
 

@@ -10,7 +10,7 @@ import { argumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyFields, ReplyWriter } from "../reply-writer.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { withBucketErrors, noSuchIndex, bucketTypeName } from "./bucket-errors.ts";
+import { withBucketErrors, noSuchIndexError, bucketTypeName } from "./bucket-errors.ts";
 import { findBucket, openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { toBucketIndexName, singleIndexField, primaryIndexName } from "./index-names.ts";
@@ -131,7 +131,7 @@ function indexAt(
   const found = documents
     .listIndexes(client.session.context, name)
     .find((each) => each.name === wanted);
-  if (found === undefined) throw noSuchIndex(wanted);
+  if (found === undefined) throw noSuchIndexError(wanted);
   return found;
 }
 

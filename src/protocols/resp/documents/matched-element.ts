@@ -14,17 +14,17 @@ import { isOperator } from "./bucket-filter.ts";
 const element = "e";
 
 /** Returns the index of the first matching element, or undefined if none matches. */
-export type FindElement = (elements: BsonArray) => number | undefined;
+export type ElementFinder = (elements: BsonArray) => number | undefined;
 
 /**
  * Compiles a finder for the array at `path`. Returns undefined if the filter has no condition on
  * its elements.
  */
-export function elementFinder(
+export function compileElementFinder(
   filter: BsonDocument,
   path: string,
   collation?: Collation,
-): FindElement | undefined {
+): ElementFinder | undefined {
   const about = elementConditions(filter, path);
   if (about === undefined) return undefined;
   const compiled = compileFilter(about, { now: 0, collation });

@@ -12,7 +12,7 @@ import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withBucketErrors } from "./bucket-errors.ts";
 import { parseBucketOptions } from "./bucket-options.ts";
-import { bucketProjection } from "./bucket-projection.ts";
+import { compileBucketProjection } from "./bucket-projection.ts";
 import type { BucketOptions, BucketOptionName } from "./bucket-options.ts";
 import { parseBucketUpdate, translateUpdate } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
@@ -24,20 +24,20 @@ import {
   parseQueryArgument,
   truncatedJson,
 } from "./find.ts";
-import type { Query } from "./find.ts";
+import type { ParsedBucketFilter } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { replyWithFirstBatch } from "./queries.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
-const everything: Query = { filter: new Map(), text: "{}" };
+const everything: ParsedBucketFilter = { filter: new Map(), text: "{}" };
 
-function queryAt(args: readonly Buffer[], at: number): Query {
+function queryAt(args: readonly Buffer[], at: number): ParsedBucketFilter {
   const argument = args[at];
   return argument === undefined ? everything : parseQueryArgument(argument);
 }
 
-export function bucketCount(
+export function handleCountDocuments(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -51,7 +51,7 @@ export function bucketCount(
   );
 }
 
-export function bucketDistinct(
+export function handleDistinct(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -70,7 +70,7 @@ export function bucketDistinct(
   );
 }
 
-export function bucketAggregate(
+export function handleAggregate(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -102,7 +102,7 @@ export function bucketAggregate(
  * Atomically finds and changes one document, and replies with the document or null. The third
  * argument is an update or the keyword REMOVE.
  */
-export function bucketFindAndModify(
+export function handleFindAndModify(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -117,7 +117,7 @@ export function bucketFindAndModify(
   const asked = parseQueryArgument(argumentAt(args, 1));
   const { filter } = asked;
   const collation = collationFor(bucket, options);
-  const projection = bucketProjection(options.projection, { filter, collation });
+  const projection = compileBucketProjection(options.projection, { filter, collation });
   const modified = withBucketErrors(bucket.name, () => {
     const request = { ...buildFindRequest(client, { bucket, asked, options }), filter };
     return bucket.documents.atomically(bucket.context, bucket.name, (context) => {

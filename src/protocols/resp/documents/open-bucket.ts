@@ -5,7 +5,7 @@ import type { Documents } from "../../../engine/documents/documents.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
-import { bucketBeingRemovedError, noSuchBucket } from "./bucket-errors.ts";
+import { bucketBeingRemovedError, noSuchBucketError } from "./bucket-errors.ts";
 import { isUtf8 } from "node:buffer";
 
 export interface OpenBucket {
@@ -41,7 +41,7 @@ export function findBucket(client: RespClient, name: string): BucketInfo | undef
 export function openBucket(client: RespClient, argument: Buffer): OpenBucket {
   const name = parseBucketName(argument);
   const found = findBucket(client, name);
-  if (found === undefined) throw noSuchBucket(name);
+  if (found === undefined) throw noSuchBucketError(name);
   const { context } = client.session;
   return {
     name,

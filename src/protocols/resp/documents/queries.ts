@@ -7,16 +7,16 @@ import type { RespClient } from "../command.ts";
 import { argumentAt, keywordAt } from "../commands/arguments.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { BucketCursors, exhaustedCursor, cursorKinds, writeBatch } from "./bucket-cursors.ts";
+import { BucketCursors, exhaustedCursor, cursorKinds, writeCursorBatch } from "./bucket-cursors.ts";
 import type { BucketCursor, CursorKind } from "./bucket-cursors.ts";
 import { withBucketErrors } from "./bucket-errors.ts";
 import { BATCH_DOCUMENTS_MAX, parseBucketOptions } from "./bucket-options.ts";
 import type { BucketOptions, BucketOptionName } from "./bucket-options.ts";
-import { bucketProjection } from "./bucket-projection.ts";
+import { compileBucketProjection } from "./bucket-projection.ts";
 import { parseBucketUpdate, checkReplacement, translateUpdate } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
-import { ChangeCursor, documentIds } from "./change-cursor.ts";
-import type { ChangeDocuments } from "./change-cursor.ts";
+import { UpdateOrDeleteCursor, documentIds } from "./change-cursor.ts";
+import type { DocumentBatchMutator } from "./change-cursor.ts";
 import {
   collationFor,
   DocumentsCursor,
@@ -24,7 +24,7 @@ import {
   parseQueryArgument,
   batchSorter,
 } from "./find.ts";
-import type { FindArguments, Query, BatchTransform } from "./find.ts";
+import type { FindArguments, ParsedBucketFilter, BatchTransform } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { waitForWriteAdmission } from "../command-writes.ts";
@@ -67,11 +67,11 @@ export function replyWithFirstBatch(
   return andThen(first, (batch) => {
     // An exhausted cursor is replaced by a stub, or not registered at all if the reply has no id.
     const known = batch.isExhausted ? exhaustedCursor(cursor, batch) : cursor;
-    writeBatch(reply, batch.isOver ? 0 : BucketCursors.of(client).add(kind, known), batch);
+    writeCursorBatch(reply, batch.isOver ? 0 : BucketCursors.of(client).add(kind, known), batch);
   });
 }
 
-export function bucketQuery(
+export function handleQueryDocuments(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -80,7 +80,10 @@ export function bucketQuery(
   const bucket = openBucket(client, argumentAt(args, 0));
   const asked = parseQueryArgument(argumentAt(args, 1));
   const collation = collationFor(bucket, options);
-  const projection = bucketProjection(options.projection, { filter: asked.filter, collation });
+  const projection = compileBucketProjection(options.projection, {
+    filter: asked.filter,
+    collation,
+  });
   const { sortBy, resultSort, limit, total } = options;
   const sorted = sortBy && resultSort && batchSorter(resultSort, collation);
   const shape: BatchTransform = (documents) => {
@@ -113,9 +116,9 @@ export function bucketQuery(
 interface Change {
   readonly kind: "UPDATE" | "DELETE";
   readonly bucket: OpenBucket;
-  readonly asked: Query;
+  readonly asked: ParsedBucketFilter;
   readonly options: BucketOptions;
-  readonly change: ChangeDocuments;
+  readonly change: DocumentBatchMutator;
   readonly onNone?: AtomicCallback<readonly BsonValue[]> | undefined;
 }
 
@@ -125,7 +128,7 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
   return andThen(
     withBucketErrors(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
-      const cursor = new ChangeCursor({
+      const cursor = new UpdateOrDeleteCursor({
         client,
         context: bucket.context,
         bucket: bucket.name,
@@ -142,7 +145,7 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
   );
 }
 
-export function bucketDelete(
+export function handleDeleteDocuments(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -152,7 +155,7 @@ export function bucketDelete(
   const asked = parseQueryArgument(argumentAt(args, 1));
   const { name, documents } = bucket;
   const { collation } = options;
-  const change: ChangeDocuments = (context, found) => {
+  const change: DocumentBatchMutator = (context, found) => {
     const ids = documentIds(found);
     const request = { bucket: name, filter: asked.filter, ids, collation, isMulti: true };
     return andThen(documents.delete(context, request), ({ deletedIds }) => deletedIds);
@@ -160,7 +163,7 @@ export function bucketDelete(
   return changeInBatches(client, { kind: "DELETE", bucket, asked, options, change }, reply);
 }
 
-export function bucketUpdate(
+export function handleUpdateDocuments(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -256,7 +259,7 @@ export function advanceCursor(
   const next = (): MaybePromise<void> =>
     andThen(cursor.next(), (batch) => {
       if (batch.isOver) cursors.close(kind, id);
-      writeBatch(reply, id, batch);
+      writeCursorBatch(reply, id, batch);
     });
   return admission === undefined ? next() : admission.then(next);
 }

@@ -21,11 +21,11 @@ import { translateBucketFilter } from "./bucket-filter.ts";
 import { withBucketErrors } from "./bucket-errors.ts";
 import {
   parseCollationOption,
-  duplicateArgument,
+  duplicateArgumentError,
   optionValueError,
-  unknownArgument,
+  unknownArgumentError,
 } from "./bucket-options.ts";
-import { bucketProjection } from "./bucket-projection.ts";
+import { compileBucketProjection } from "./bucket-projection.ts";
 import { parseDocumentArgument, writeDocument } from "./document-forms.ts";
 import { collationFor } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
@@ -51,7 +51,7 @@ function optionsIn(args: readonly Buffer[]): VectorOptions {
   const seen = new Set<string>();
   for (let at = 3; at < args.length; at += 2) {
     const word = keywordAt(args, at);
-    if (seen.has(word)) throw duplicateArgument(word);
+    if (seen.has(word)) throw duplicateArgumentError(word);
     seen.add(word);
     read(word, args[at + 1], options);
   }
@@ -84,7 +84,7 @@ function read(word: string, value: Buffer | undefined, options: Values): void {
       if (numberIn(word, value, "a number >= 1.0") >= 1) break;
       throw new ReplyError("ERR OVERQUERY argument must be >= 1.0");
     default:
-      throw unknownArgument(word);
+      throw unknownArgumentError(word);
   }
 }
 
@@ -115,7 +115,7 @@ function numbersIn(argument: Buffer): Float32Array | undefined {
   return vectorOfValue(parseExtendedJson(argument.toString("utf8"), { what: "Vector" }));
 }
 
-export function bucketVectorSearch(
+export function handleVectorSearch(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -124,7 +124,7 @@ export function bucketVectorSearch(
   const vector = vectorIn(argumentAt(args, 2));
   const bucket = openBucket(client, argumentAt(args, 0));
   const { filter, projection: spec, collation, candidates } = options;
-  const projection = bucketProjection(spec, {
+  const projection = compileBucketProjection(spec, {
     filter: filter ?? new Map(),
     collation: collationFor(bucket, { ...(collation && { collation }) }),
   });

@@ -26,7 +26,7 @@ const COUNT_MAX = 10_000;
 /** The maximum timeout, which is the longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-export async function bucketWatch(
+export async function handleWatchBucket(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,

@@ -8,7 +8,7 @@ import {
   outdatedSlotMapMessage,
   outdatedSlotMapError,
 } from "../../../sharding/placement/routes.ts";
-import type { CountedCommand, RespClient } from "../command.ts";
+import type { CommandWithStats, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
@@ -16,25 +16,25 @@ import { processEndedMessage } from "./forwarder.ts";
 import { RoutingContext } from "./routing-context.ts";
 import type { RoutingHost } from "./routing-context.ts";
 import { isWrite } from "./command-routes.ts";
-import { runAfterHolds } from "./run-after-holds.ts";
+import { runWithDelayedReply } from "./run-after-holds.ts";
 import {
   runWhenAdmitted,
   connectionClosedError,
   canSkipAdmission,
-  localWritesSettled,
+  waitForDurableLocalWrites,
 } from "./run-locally.ts";
-import { Watches } from "./watches.ts";
+import { WatchedKeys } from "./watches.ts";
 
 type Done = void | Promise<void>;
 export type CrossShardHandler = (
   parts: RoutingContext,
-  command: CountedCommand,
+  command: CommandWithStats,
   reply: ReplyWriter,
 ) => Promise<void>;
 
 interface RoutingState {
   readonly parts: RoutingContext;
-  readonly watches: Watches;
+  readonly watches: WatchedKeys;
 }
 
 const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedSlotMapMessage}\r\n`);
@@ -54,7 +54,7 @@ export class CommandExecutor {
   get state(): RoutingState {
     if (this.existingState !== undefined) return this.existingState;
     const parts = new RoutingContext(this.#client, this.#host);
-    return (this.existingState = { parts, watches: new Watches(parts) });
+    return (this.existingState = { parts, watches: new WatchedKeys(parts) });
   }
 
   reset(): void {
@@ -73,14 +73,14 @@ export class CommandExecutor {
   }
 
   /** Runs a command on this process's shard, once its keys are unlocked. */
-  runLocally(command: CountedCommand, reply: ReplyWriter): Done {
+  runLocally(command: CommandWithStats, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.state;
-    if (canSkipAdmission(parts, command)) return runAfterHolds(client, command, reply);
+    if (canSkipAdmission(parts, command)) return runWithDelayedReply(client, command, reply);
     const before = this.existingState;
     const done = runWhenAdmitted(parts, command, () => {
       if (this.existingState !== before) throw connectionClosedError();
-      return runAfterHolds(client, command, reply);
+      return runWithDelayedReply(client, command, reply);
     });
     if (done === undefined || command.spec.flags.includes("blocking")) return done;
     const { routes } = this.#host.shards;
@@ -89,7 +89,7 @@ export class CommandExecutor {
   }
 
   /** Runs a command on another shard, and waits for the reply instead of pipelining. */
-  async runRemotely(shard: number, command: CountedCommand, reply: ReplyWriter): Promise<void> {
+  async runRemotely(shard: number, command: CommandWithStats, reply: ReplyWriter): Promise<void> {
     const client = this.#client;
     const { forwarder } = this.state.parts;
     const proxy = forwarder.sessionOn(shard);
@@ -122,13 +122,13 @@ export class CommandExecutor {
   /**
    * Runs a command with `handler` instead of its own, with the usual statistics and tracking.
    */
-  runCrossShard(command: CountedCommand, reply: ReplyWriter, handler: CrossShardHandler): Done {
+  runCrossShard(command: CommandWithStats, reply: ReplyWriter, handler: CrossShardHandler): Done {
     const client = this.#client;
     const { parts } = this.state;
     const endTracking = client.tracking?.willRun([command]);
     const mayWrite = isWrite(command) || command.spec.name === "exec";
     const run = async (): Promise<void> => {
-      const earlier = mayWrite ? localWritesSettled(client) : undefined;
+      const earlier = mayWrite ? waitForDurableLocalWrites(client) : undefined;
       // Always await, because an asynchronous command must not write before earlier replies are
       // flushed.
       await (earlier && this.waitUnlessReset(earlier));

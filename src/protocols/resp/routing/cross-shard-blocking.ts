@@ -7,7 +7,7 @@ import type { SentCommand } from "../command.ts";
 import { runWithoutBlocking, startBlocking } from "../commands/blocking.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { holdsReleased } from "./run-after-holds.ts";
+import { waitForDelayedNotifications } from "./run-after-holds.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { keyNames } from "./command-routes.ts";
 import { hasNamespace, replyWriterFor } from "./run-locally.ts";
@@ -45,6 +45,6 @@ export async function runCrossShardBlocking(
     await answered;
   }
   const bytes = must(writer.take());
-  await holdsReleased(client, command);
+  await waitForDelayedNotifications(client, command);
   reply.raw(bytes);
 }

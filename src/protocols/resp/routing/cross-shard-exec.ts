@@ -22,13 +22,13 @@ import {
 } from "../../../sharding/links/local-shard.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { checkAccess } from "../access.ts";
-import type { CountedCommand } from "../command.ts";
+import type { CommandWithStats } from "../command.ts";
 import { otherDatabases, selectedNamespace } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { errorOfReply, failsTransaction } from "../transaction-failure.ts";
+import { errorOfReply, isFatalToTransaction } from "../transaction-failure.ts";
 import { cursorShard } from "./bucket-router.ts";
-import { DeferredCommand } from "./deferred-command.ts";
+import { DeferredEventCommand } from "./deferred-command.ts";
 import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
 import {
   changesNamespaceTree,
@@ -51,7 +51,7 @@ import {
 } from "./run-locally.ts";
 import { runCrossShardCommand } from "./split-commands.ts";
 import { changesEvents, isDeferredToCommit, shardOfEventChange } from "./topic-routes.ts";
-import type { Watches } from "./watches.ts";
+import type { WatchedKeys } from "./watches.ts";
 
 export class CrossShardExec {
   readonly plan: LockPlan;
@@ -69,10 +69,10 @@ export class CrossShardExec {
    */
   readonly #usesBuckets: boolean;
   readonly #parts: RoutingContext;
-  readonly #commands: readonly CountedCommand[];
+  readonly #commands: readonly CommandWithStats[];
   readonly #predicted: ReadonlyMap<number, PredictedNamespaces>;
 
-  constructor(parts: RoutingContext, commands: readonly CountedCommand[]) {
+  constructor(parts: RoutingContext, commands: readonly CommandWithStats[]) {
     const { client, coordinator } = parts;
     this.#parts = parts;
     this.#commands = commands;
@@ -117,7 +117,7 @@ export class CrossShardExec {
   }
 
   /** Runs the queue and writes the reply. Rejects if it was rolled back or the commit fails. */
-  async run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
+  async run(reply: ReplyWriter, watches: Pick<WatchedKeys, "areLost">): Promise<void> {
     const { client, forwarder, found } = this.#parts;
     // Not in the constructor: a queue that stays on one shard runs there in order anyway.
     if (this.#usesBuckets) this.plan.addBuckets();
@@ -139,7 +139,7 @@ export class CrossShardExec {
     }
   }
 
-  async #run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
+  async #run(reply: ReplyWriter, watches: Pick<WatchedKeys, "areLost">): Promise<void> {
     const { coordinator, client, links } = this.#parts;
     const isOwn = !coordinator.isOpen;
     const replies: (Buffer | Promise<Buffer> | undefined)[] = [];
@@ -193,7 +193,7 @@ export class CrossShardExec {
   /**
    * Runs one command, and returns its reply or error reply. Rejects if the transaction must abort.
    */
-  async #step(command: CountedCommand): Promise<Buffer> {
+  async #step(command: CommandWithStats): Promise<Buffer> {
     const parts = this.#parts;
     const { client, coordinator, forwarder, links } = parts;
     const place = this.#routeOf(command);
@@ -226,18 +226,18 @@ export class CrossShardExec {
   /** Whether an error aborts the EXEC. Commands that run after the commit cannot do so. */
   #failsExec(error: unknown): boolean {
     const { coordinator } = this.#parts;
-    return coordinator.isOpen && (coordinator.failure !== undefined || failsTransaction(error));
+    return coordinator.isOpen && (coordinator.failure !== undefined || isFatalToTransaction(error));
   }
 
   /**
    * Defers a command that changes events. The returned function gives its reply after the commit.
    */
-  async #changeEvents(command: CountedCommand): Promise<() => Buffer> {
+  async #changeEvents(command: CommandWithStats): Promise<() => Buffer> {
     const { client, coordinator } = this.#parts;
     const reply = replyWriterFor(client);
     let replyTo: (() => Buffer) | undefined;
     const run = async (): Promise<void> => {
-      const deferred = new DeferredCommand(this.#parts, command);
+      const deferred = new DeferredEventCommand(this.#parts, command);
       if (coordinator.isLocked) replyTo = deferred.atCommit();
       else await deferred.queue(reply);
     };
@@ -252,10 +252,10 @@ export class CrossShardExec {
     }
   }
 
-  async #defer(command: CountedCommand): Promise<Buffer> {
+  async #defer(command: CommandWithStats): Promise<Buffer> {
     const parts = this.#parts;
     if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META_SHARD)) {
-      tryOrUndefined(() => new DeferredCommand(parts, command).registerTopics());
+      tryOrUndefined(() => new DeferredEventCommand(parts, command).registerTopics());
     }
     // Count the command as a write on the meta shard, so that the transaction's keys stay locked
     // and consistent with what the command reads at commit.
@@ -281,7 +281,7 @@ export class CrossShardExec {
   }
 
   /** Returns the shard of a command, or undefined if the command uses no data. */
-  #shardOf(command: CountedCommand): number | undefined {
+  #shardOf(command: CommandWithStats): number | undefined {
     const { client, links } = this.#parts;
     const place = this.#routeOf(command);
     if (place === "keys") return this.#parts.ownerOf(command);
@@ -295,14 +295,14 @@ export class CrossShardExec {
    * Whether a single shard runs the command in order, so that the next command need not wait for
    * it.
    */
-  #canPipeline(command: CountedCommand): boolean {
+  #canPipeline(command: CommandWithStats): boolean {
     const shard = this.#shardOf(command) ?? MULTIPLE_SHARDS;
     const { links, coordinator } = this.#parts;
     if (changesNamespaceTree(command) || this.#isOnBuckets(command)) return false;
     return shard !== MULTIPLE_SHARDS && (shard !== links.own || !coordinator.map.isMoving);
   }
 
-  #runsAtCommit(command: CountedCommand): boolean {
+  #runsAtCommit(command: CommandWithStats): boolean {
     return this.#routeOf(command) === "meta" && !this.#isOnBuckets(command);
   }
 
@@ -310,7 +310,7 @@ export class CrossShardExec {
    * Whether a document command runs in the transaction rather than at commit. It cannot if the
    * queue creates its namespace, which exists only at commit and has no other buckets.
    */
-  #isOnBuckets({ spec }: CountedCommand): boolean {
+  #isOnBuckets({ spec }: CommandWithStats): boolean {
     const {
       client: {
         session: { assumed },
@@ -321,12 +321,12 @@ export class CrossShardExec {
     return this.#usesBuckets && spec.group === "document" && isNew !== true;
   }
 
-  #runsAfterCommit(command: CountedCommand): boolean {
+  #runsAfterCommit(command: CommandWithStats): boolean {
     if (!this.#parts.coordinator.isLocked) return false;
     return routeOfCommand(command) === "all" || isPublish(command.spec);
   }
 
-  #routeOf(command: CountedCommand): CommandRoute {
+  #routeOf(command: CommandWithStats): CommandRoute {
     return command.spec.name === "COMMIT" ? "meta" : routeOfCommand(command);
   }
 
@@ -334,13 +334,13 @@ export class CrossShardExec {
    * Adds a command's ordered map entries to the plan. If the namespace is missing, it fails
    * locally.
    */
-  #addEntries(id: number | undefined, command: CountedCommand): void {
+  #addEntries(id: number | undefined, command: CommandWithStats): void {
     if (id === undefined) this.plan.addShard(this.#parts.links.own);
     else this.plan.addEntries(id, mapEntriesOf(command));
   }
 }
 
-function hasDocumentsBeforeScript(commands: readonly CountedCommand[]): boolean {
+function hasDocumentsBeforeScript(commands: readonly CommandWithStats[]): boolean {
   const first = commands.findIndex(({ spec }) => spec.group === "document");
   return first >= 0 && first < commands.findLastIndex(({ spec }) => spec.group === "scripting");
 }

@@ -25,17 +25,17 @@ import {
   convertUnknownOutcomeToAbort,
   abortedError,
 } from "../../../sharding/links/local-shard.ts";
-import type { CountedCommand, SingleShardScript } from "../command.ts";
-import { TransactionError } from "../reply-error.ts";
+import type { CommandWithStats, SingleShardScript } from "../command.ts";
+import { TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { writeResult } from "../scripts/evaluation.ts";
+import { writeScriptResult } from "../scripts/evaluation.ts";
 import { replyToLua } from "../scripts/reply-to-lua.ts";
-import { ScriptCommands } from "../scripts/script-commands.ts";
-import { errorOfReply, failsTransaction } from "../transaction-failure.ts";
-import { DeferredCommand } from "./deferred-command.ts";
+import { ScriptCommandRunner } from "../scripts/script-commands.ts";
+import { errorOfReply, isFatalToTransaction } from "../transaction-failure.ts";
+import { DeferredEventCommand } from "./deferred-command.ts";
 import { runOnAllShards } from "./fan-out.ts";
-import { ignoresReceipts } from "./ignored-receipts.ts";
+import { ignoresPublishReplies } from "./ignored-receipts.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { isWrite, keyNames, routeOfCommand } from "./command-routes.ts";
 import { firstError } from "./read-reply.ts";
@@ -87,10 +87,10 @@ class CrossShardScript implements ScriptHost {
   readonly #parts: RoutingContext;
   readonly #work: CrossShardKeyRunner;
   readonly #call: ScriptCall;
-  readonly #commands: ScriptCommands;
+  readonly #commands: ScriptCommandRunner;
   readonly #replies: Buffer[] = [];
   /** The first command that has no reply yet. It has already passed the checks. */
-  #next: { readonly command: CountedCommand; readonly version: RespVersion } | undefined;
+  #next: { readonly command: CommandWithStats; readonly version: RespVersion } | undefined;
   #position = 0;
   #guessesLeft = 0;
   /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
@@ -100,7 +100,7 @@ class CrossShardScript implements ScriptHost {
     this.#parts = parts;
     this.#work = work;
     this.#call = call;
-    this.#commands = new ScriptCommands(parts.client, call.keys, call.isReadOnly);
+    this.#commands = new ScriptCommandRunner(parts.client, call.keys, call.isReadOnly);
   }
 
   async complete(seed: number): Promise<Buffer> {
@@ -157,7 +157,8 @@ class CrossShardScript implements ScriptHost {
     const convert = (result: Value, version: RespVersion): Buffer => {
       if (this.#next !== undefined) throw endOfRun;
       return captureReply(client, (reply) => {
-        if (writeResult(result, reply, version)) clients.stats.countsFor(this.#call.name).failed++;
+        if (writeScriptResult(result, reply, version))
+          clients.stats.countsFor(this.#call.name).failed++;
       }) as Buffer;
     };
     try {
@@ -175,7 +176,7 @@ class CrossShardScript implements ScriptHost {
     return guessed(this.#attempt(command, version));
   }
 
-  #attempt(command: CountedCommand, version: RespVersion): AttemptOutcome<Buffer> {
+  #attempt(command: CommandWithStats, version: RespVersion): AttemptOutcome<Buffer> {
     const { client } = this.#parts;
     const { spec, args } = command;
     if (routeOfCommand(command) === "keys" && hasNamespace(client))
@@ -185,7 +186,7 @@ class CrossShardScript implements ScriptHost {
       const reply = captureReply({ server: client.server, version }, handle);
       if (!(reply instanceof Promise)) return reply;
       reply.catch(() => undefined);
-      throw new TransactionError(`ERR ${spec.name} must not wait inside a script`);
+      throw new TransactionAbortError(`ERR ${spec.name} must not wait inside a script`);
     });
   }
 
@@ -202,7 +203,7 @@ class CrossShardScript implements ScriptHost {
         void captureReply(client, (reply) => runCommand(client, { ...command, run }, reply));
       bytes = unwrapOutcome(outcome);
     } catch (error) {
-      if (failsTransaction(error)) throw error;
+      if (isFatalToTransaction(error)) throw error;
       bytes = errorReply(error);
       client.server.clients.stats.error(bytes.toString("utf8", 1));
     }
@@ -227,7 +228,7 @@ class CrossShardScript implements ScriptHost {
     }
   }
 
-  async #send(command: CountedCommand): Promise<Buffer> {
+  async #send(command: CommandWithStats): Promise<Buffer> {
     const parts = this.#parts;
     const { found } = this.#work;
     const { client, coordinator } = parts;
@@ -250,7 +251,8 @@ class CrossShardScript implements ScriptHost {
         captureReply(client, (own) => runOnAllShards(parts, command, own)),
       );
       return reply.catch((error: unknown) => {
-        if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);
+        if (!isFatalToTransaction(error) && coordinator.failure === undefined)
+          return errorReply(error);
         throw error;
       });
     }
@@ -264,26 +266,27 @@ class CrossShardScript implements ScriptHost {
    * Defers a command that changes events. Predicting its result blocks other publishers until the
    * commit, so most scripts get QUEUED instead.
    */
-  async #changeEvents(command: CountedCommand): Promise<Buffer> {
+  async #changeEvents(command: CommandWithStats): Promise<Buffer> {
     const { client, coordinator } = this.#parts;
     const { script, keys } = this.#call;
     const isOfMeta = keys.every((key) => coordinator.ownerOf(key) === META_SHARD);
     this.#hasSent = true;
     try {
-      const deferred = new DeferredCommand(this.#parts, command, this.#work.found);
+      const deferred = new DeferredEventCommand(this.#parts, command, this.#work.found);
       return await captureReply(client, (reply) => {
-        const isIgnored = command.spec.name === "EVENT.PUBLISH" && ignoresReceipts(script);
+        const isIgnored = command.spec.name === "EVENT.PUBLISH" && ignoresPublishReplies(script);
         if (isIgnored && coordinator.isLocked) return deferred.queueUnchecked(reply);
         return isOfMeta && coordinator.isLocked ? deferred.predict(reply) : deferred.queue(reply);
       });
     } catch (error) {
-      if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);
+      if (!isFatalToTransaction(error) && coordinator.failure === undefined)
+        return errorReply(error);
       throw error;
     }
   }
 }
 
-function isSent(command: CountedCommand): boolean {
+function isSent(command: CommandWithStats): boolean {
   const place = routeOfCommand(command);
   return place === "keyspace" || place === "map" || place === "meta";
 }

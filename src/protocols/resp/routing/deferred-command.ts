@@ -19,20 +19,20 @@ import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
 import type { TopicChange } from "../../../sharding/topics/topic-change.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { parseAck, parseNack, parsePostpone } from "../commands/consumers.ts";
-import type { SettleRequest } from "../commands/consumers.ts";
+import type { DeliveryOutcomeRequest } from "../commands/consumers.ts";
 import {
   parseCancel,
   parsePublish,
   parseReschedule,
   estimateEventBytes,
-  writeReceipt,
+  writePublishReceipt,
 } from "../commands/events.ts";
 import { errorText } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { captureReply } from "./run-locally.ts";
 
-export class DeferredCommand {
+export class DeferredEventCommand {
   readonly #parts: RoutingContext;
   readonly #changes: RoutedChanges;
   readonly #own: readonly TopicChange[];
@@ -125,14 +125,14 @@ export class DeferredCommand {
     const { error, receipt } = must(results[0]);
     if (error) return reply.error(errorText(new CronosError(error.code, error.message)));
     if (change.kind === "publish") {
-      return writeReceipt(reply, must(receipt), hasReplaceOption(change.options.replace));
+      return writePublishReceipt(reply, must(receipt), hasReplaceOption(change.options.replace));
     }
     return reply.integer(results.reduce((sum, { count = 0 }) => sum + count, 0));
   }
 }
 
 function parse(client: RespClient, { spec, args }: SentCommand) {
-  const settle = ({ ids, outcome }: SettleRequest) => {
+  const settle = ({ ids, outcome }: DeliveryOutcomeRequest) => {
     return ids.map((deliveryId) => ({ kind: "settle", deliveryId, outcome }) as const);
   };
   switch (spec.name) {

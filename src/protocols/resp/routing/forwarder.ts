@@ -15,19 +15,19 @@ import { reasonProcessDown } from "../../../sharding/links/local-shard.ts";
 const COMMANDS_MAX = 1024;
 const BYTES_MAX = 4 * 1024 * 1024;
 
-export interface ForwarderHost {
+export interface ShardForwarderHost {
   readonly shards: Shards;
   createSessionProxy(client: RespClient, number: number, shard: number): SessionProxy;
   /** Unregisters the proxied sessions of the coordinator with this number. */
   forget(number: number): void;
 }
 
-export class Forwarder {
+export class ShardForwarder {
   readonly coordinator: Coordinator;
   /** A version number that must be incremented whenever the client's context may have changed. */
   context = 0;
   readonly #client: RespClient;
-  readonly #host: ForwarderHost;
+  readonly #host: ShardForwarderHost;
   readonly #remotes: (SessionProxy | undefined)[] = [];
   #sending: CommandBatchOptions = { kind: "commands", mapVersion: -1, context: -1 };
   #count = 0;
@@ -42,7 +42,7 @@ export class Forwarder {
   /** Whether the connection was closed because the outcome of a write is unknown. */
   #hasLostWrite = false;
 
-  constructor(client: RespClient, host: ForwarderHost) {
+  constructor(client: RespClient, host: ShardForwarderHost) {
     this.#client = client;
     this.#host = host;
     this.coordinator = host.shards.coordinate(client.session);

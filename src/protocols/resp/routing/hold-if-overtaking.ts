@@ -10,7 +10,7 @@ const neverAwaited: ReadonlySet<CommandGroup> = new Set(["string", "hash", "set"
 const creating: ReadonlySet<string> = new Set("copy move rename renamenx restore sort".split(" "));
 
 /** Delays wake-ups and notifications for the keys of a write that may overtake an earlier write. */
-export function holdNotificationsIfOvertaking(
+export function delayNotificationsIfOvertaking(
   parts: RoutingContext,
   shard: number,
   command: SentCommand,

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ignoresReceipts } from "./ignored-receipts.ts";
+import { ignoresPublishReplies } from "./ignored-receipts.ts";
 
-test("ignoresReceipts() accepts only publishes that are statements", () => {
+test("ignoresPublishReplies() accepts only publishes that are statements", () => {
   const ignores = (text: string): boolean => {
-    return ignoresReceipts({ source: text.replaceAll("@", "redis.call('event.publish', 't')") });
+    return ignoresPublishReplies({
+      source: text.replaceAll("@", "redis.call('event.publish', 't')"),
+    });
   };
   const ignoring = ["@", "redis.call('set', KEYS[1], 1)\n@ return 1", "if a then @ else @ end"];
   const using = ["return @", "local a =\n @", "f(@)", "t = {@}", "t = {1; @}", "@ return a or @"];

@@ -13,7 +13,7 @@ const LINE_LENGTH_MAX = 1_000;
 
 const known = new WeakMap<object, boolean>();
 
-export function ignoresReceipts(script: { readonly source: string }): boolean {
+export function ignoresPublishReplies(script: { readonly source: string }): boolean {
   return getOrCreate(known, script, () => {
     const { source } = script;
     if (otherCall.test(source.replaceAll(namedCall, " ")) || source.includes("--[")) return false;

@@ -18,7 +18,7 @@ import type {
   ClientConnection,
   CommandRouter,
   CommandSpec,
-  CountedCommand,
+  CommandWithStats,
   OutgoingPubSubMessage,
   NamespacedConsumedTopic,
   RespClient,
@@ -35,7 +35,7 @@ import type { ListeningServer } from "../resp-server.ts";
 import { recordCommandDuration, TIMING_SAMPLE_INTERVAL } from "../run-command.ts";
 import { resolveSubcommand } from "../subcommands.ts";
 import { abortOnFatalError } from "../transaction-failure.ts";
-import { runAfterHolds } from "./run-after-holds.ts";
+import { runWithDelayedReply } from "./run-after-holds.ts";
 import {
   runWhenAdmitted,
   connectionClosedError,
@@ -43,7 +43,7 @@ import {
   applyClientContext,
   errorReply,
   canSkipAdmission,
-  localWritesSettled,
+  waitForDurableLocalWrites,
   runAtCommit,
 } from "./run-locally.ts";
 import type { ClientContext, LocalShardSession } from "./run-locally.ts";
@@ -93,7 +93,7 @@ export interface ProxiedSessionOutput {
   abort(): void;
 }
 
-export interface ProxiedSessionParts {
+export interface ProxiedSessionDependencies {
   readonly server: ListeningServer;
   readonly routes: SlotRoutes;
   readonly branch: TransactionBranch;
@@ -108,7 +108,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   readonly client: ConnectedClient;
   readonly branch: TransactionBranch;
   version = 0;
-  readonly #parts: ProxiedSessionParts;
+  readonly #parts: ProxiedSessionDependencies;
   readonly #relaysMessages: boolean;
   readonly #batches = new Fifo<CommandBatch>();
   readonly #parser = new RequestParser(batchLimits);
@@ -139,7 +139,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #isWaiting = false;
   #isClosed = false;
 
-  constructor(parts: ProxiedSessionParts, identity: ProxiedClientIdentity) {
+  constructor(parts: ProxiedSessionDependencies, identity: ProxiedClientIdentity) {
     const { server, branch, output } = parts;
     this.#parts = parts;
     this.#relaysMessages = identity.relaysMessages === true;
@@ -166,13 +166,13 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     };
   }
 
-  #run(command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
+  #run(command: CommandWithStats, reply: ReplyWriter): void | Promise<void> {
     if (this.#isClosed) return undefined;
     this.#checkTransaction(command);
-    return runAfterHolds(this.client, command, reply);
+    return runWithDelayedReply(this.client, command, reply);
   }
 
-  #checkTransaction({ spec }: CountedCommand): void {
+  #checkTransaction({ spec }: CommandWithStats): void {
     if (this.#transaction === undefined || transactionRole(spec.name) !== "part") return;
     this.branch.checkTransaction(this.#transaction);
   }
@@ -238,7 +238,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     call: ScriptCall,
     whole: SingleShardScript | undefined,
   ): Promise<Buffer> {
-    await localWritesSettled(this.client);
+    await waitForDurableLocalWrites(this.client);
     if (this.#isClosed) throw connectionClosedError();
     const { server, routerFor } = this.#parts;
     const { id, remoteAddress, localAddress, connectedAt } = this.client;
@@ -315,7 +315,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     return this.#answer(room === undefined ? run() : room.then(run));
   }
 
-  #dispatch(command: CountedCommand): void | Promise<void> {
+  #dispatch(command: CommandWithStats): void | Promise<void> {
     const { client } = this;
     const { clock, clients } = this.#parts.server;
     const { flags } = command.spec;
@@ -336,7 +336,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     return this.client.session.unwatch();
   }
 
-  #part(command: CountedCommand): void | Promise<void> {
+  #part(command: CommandWithStats): void | Promise<void> {
     const reply = this.#reply;
     let before = reply.length;
     const { transaction } = this.client.session;

@@ -1,5 +1,5 @@
 /** Produces Redis Cluster's redirects for clients that connect to the port of a single shard. */
-import { keySlot } from "../../../base/crc16.ts";
+import { hashSlotOfKey } from "../../../base/crc16.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { localEndpoint } from "../known-nodes.ts";
@@ -18,7 +18,7 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
   for (const command of commands) {
     if (routeOfCommand(command) !== "keys" && command.spec.name !== "watch") continue;
     for (const key of keyArguments(command)) {
-      const own = keySlot(key);
+      const own = hashSlotOfKey(key);
       if (slot >= 0 && own !== slot) {
         throw new ReplyError("CROSSSLOT Keys in request don't hash to the same slot");
       }

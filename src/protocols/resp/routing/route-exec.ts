@@ -6,7 +6,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { DiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
 import { reasonNamespacesChanged } from "../../../sharding/links/local-shard.ts";
-import type { CountedCommand } from "../command.ts";
+import type { CommandWithStats } from "../command.ts";
 import type { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -23,7 +23,7 @@ type Done = void | Promise<void>;
 interface ExecAttempt {
   /** The plan for the first attempt, if the caller has already made it. */
   readonly first: CrossShardExec | undefined;
-  readonly commands: readonly CountedCommand[];
+  readonly commands: readonly CommandWithStats[];
 }
 
 /** The maximum number of attempts of an EXEC. An attempt fails only if another client succeeded. */
@@ -35,7 +35,7 @@ const otherShardReply = Buffer.from(`-${otherShardMessage}\r\n`);
 /** Runs the EXEC `command` for a valid queue, and then clears the queue and the watches. */
 export function routeExec(
   executor: CommandExecutor,
-  { command, queue }: { readonly command: CountedCommand; readonly queue: MultiQueue },
+  { command, queue }: { readonly command: CommandWithStats; readonly queue: MultiQueue },
   reply: ReplyWriter,
 ): Done {
   const { parts, watches } = executor.state;
@@ -115,7 +115,7 @@ async function execInSteps(
 async function execOn(
   executor: CommandExecutor,
   shard: number,
-  commands: readonly CountedCommand[],
+  commands: readonly CommandWithStats[],
 ): Promise<Buffer> {
   const {
     parts: { links, forwarder },

@@ -15,7 +15,7 @@ import type { CrossShardWaits } from "../../../sharding/keys/cross-shard-waits.t
 import { isMapOutdated } from "../../../sharding/placement/routes.ts";
 import type {
   CommandRouter,
-  CountedCommand,
+  CommandWithStats,
   RespClient,
   SentCommand,
   SingleShardScript,
@@ -28,9 +28,9 @@ import { BucketRouter, initCursorHomeShard } from "./bucket-router.ts";
 import { CommandExecutor, withFinally } from "./command-executor.ts";
 import type { CrossShardHandler } from "./command-executor.ts";
 import { mayUseUndeclaredKeys } from "./confined-scripts.ts";
-import { DeferredCommand } from "./deferred-command.ts";
+import { DeferredEventCommand } from "./deferred-command.ts";
 import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
-import { holdNotificationsIfOvertaking } from "./hold-if-overtaking.ts";
+import { delayNotificationsIfOvertaking } from "./hold-if-overtaking.ts";
 import { checkAllNodesSupport } from "./new-commands.ts";
 import { MULTIPLE_SHARDS } from "./routing-context.ts";
 import type { RoutingHost } from "./routing-context.ts";
@@ -38,14 +38,14 @@ import { isPublish, isWrite, fullCommandName, routeOfCommand } from "./command-r
 import type { CommandRoute } from "./command-routes.ts";
 import { checkSlots, usesClientSideRouting } from "./redirects.ts";
 import { routeExec } from "./route-exec.ts";
-import { localWritesSettled } from "./run-locally.ts";
+import { waitForDurableLocalWrites } from "./run-locally.ts";
 import { runCrossShardCommand } from "./split-commands.ts";
 import { runCrossShardBlocking } from "./cross-shard-blocking.ts";
 import { sendScript, runCrossShardScript } from "./cross-shard-script.ts";
 import { isLocalConsumerCommand, isDeferredToCommit, shardOfTopic } from "./topic-routes.ts";
-import { slotArgument } from "../commands/cluster.ts";
+import { parseHashSlotArgument } from "../commands/cluster.ts";
 
-export type RouterHost = RoutingHost;
+export type ShardCommandRouterHost = RoutingHost;
 
 type DataRoute = CommandRoute | "topic" | "bucket" | "cursor";
 type Done = void | Promise<void>;
@@ -56,9 +56,9 @@ type Done = void | Promise<void>;
  */
 const neverRefused: ReadonlySet<string> = new Set(["multi", "discard", "ROLLBACK"]);
 
-export class Router implements CommandRouter {
+export class ShardCommandRouter implements CommandRouter {
   readonly #client: RespClient;
-  readonly #host: RouterHost;
+  readonly #host: ShardCommandRouterHost;
   readonly #executor: CommandExecutor;
   #lastRoute: DataRoute = "keys";
   #buckets: BucketRouter | undefined;
@@ -67,7 +67,7 @@ export class Router implements CommandRouter {
   /** Whether an in-flight script may use undeclared keys. */
   #awaitsScript = false;
 
-  constructor(client: RespClient, host: RouterHost) {
+  constructor(client: RespClient, host: ShardCommandRouterHost) {
     this.#client = client;
     this.#host = host;
     this.#executor = new CommandExecutor(client, host);
@@ -77,7 +77,7 @@ export class Router implements CommandRouter {
     return this.#executor.state.parts.coordinator;
   }
 
-  get shards(): RouterHost["shards"] {
+  get shards(): ShardCommandRouterHost["shards"] {
     return this.#host.shards;
   }
 
@@ -93,7 +93,7 @@ export class Router implements CommandRouter {
     routes.enter();
     try {
       await this.#executor.waitUnlessReset(
-        Promise.all([parts.forwarder.idle(), localWritesSettled(this.#client)]),
+        Promise.all([parts.forwarder.idle(), waitForDurableLocalWrites(this.#client)]),
       );
       const done = whole ? sendScript(parts, call, whole) : runCrossShardScript(parts, call);
       return await this.#executor.closeIfOutcomeUnknown(done, !call.isReadOnly);
@@ -108,7 +108,7 @@ export class Router implements CommandRouter {
     if (usesClientSideRouting(this.#client)) checkSlots(this.#client, [command]);
   }
 
-  run(command: CountedCommand, reply: ReplyWriter): Done {
+  run(command: CommandWithStats, reply: ReplyWriter): Done {
     const { outdatedError: behind, routes, links } = this.#host.shards;
     if (behind !== undefined && !neverRefused.has(command.spec.name)) throw behind;
     checkAllNodesSupport(links, command);
@@ -121,7 +121,9 @@ export class Router implements CommandRouter {
     const isOfData = route === "keys" || route === "map" || route === "meta";
     const ready =
       this.#waitForRoute(route) ??
-      (this.#leavesLocalShard(route, command) ? localWritesSettled(this.#client) : undefined) ??
+      (this.#leavesLocalShard(route, command)
+        ? waitForDurableLocalWrites(this.#client)
+        : undefined) ??
       (isOfData ? routes.held : undefined);
     if (ready !== undefined) return this.#retryAfter(ready, command, reply);
     if (route === "keys") return this.#onKeys(command, reply);
@@ -161,7 +163,7 @@ export class Router implements CommandRouter {
     const idle = forwarder?.idle();
     if (idle !== undefined || route === "here") return idle;
     if (route !== "keyspace" && route !== "all" && route !== "shared") this.#lastRoute = route;
-    return localWritesSettled(this.#client);
+    return waitForDurableLocalWrites(this.#client);
   }
 
   /**
@@ -175,11 +177,15 @@ export class Router implements CommandRouter {
   }
 
   /** Routes a command again after `wait`, because its route may change meanwhile. */
-  #retryAfter(wait: Promise<unknown>, command: CountedCommand, reply: ReplyWriter): Promise<void> {
+  #retryAfter(
+    wait: Promise<unknown>,
+    command: CommandWithStats,
+    reply: ReplyWriter,
+  ): Promise<void> {
     return this.#executor.waitUnlessReset(wait).then(() => this.run(command, reply));
   }
 
-  #onEvents(command: CountedCommand, reply: ReplyWriter): Done {
+  #onEvents(command: CommandWithStats, reply: ReplyWriter): Done {
     const { parts } = this.#executor.state;
     const { routes, topics } = this.#host.shards;
     const owner = shardOfTopic(parts, command);
@@ -193,13 +199,13 @@ export class Router implements CommandRouter {
     this.#topicsVersion = version;
     if (parts.coordinator.isOpen && isDeferredToCommit(parts, command)) {
       return this.#executor.runCrossShard(command, reply, () =>
-        new DeferredCommand(parts, command).queue(reply),
+        new DeferredEventCommand(parts, command).queue(reply),
       );
     }
     return this.#onShard(isHere ? parts.links.own : (owner ?? META_SHARD), command, reply);
   }
 
-  #onDocuments(command: CountedCommand, reply: ReplyWriter): Done {
+  #onDocuments(command: CommandWithStats, reply: ReplyWriter): Done {
     const { parts } = this.#executor.state;
     const buckets = (this.#buckets ??= new BucketRouter());
     const route = buckets.routeOf(parts, command);
@@ -217,7 +223,7 @@ export class Router implements CommandRouter {
     return this.#onShard(shard, command, reply);
   }
 
-  #onKeys(command: CountedCommand, reply: ReplyWriter): Done {
+  #onKeys(command: CommandWithStats, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.#executor.state;
     if (client.server.redirects && usesClientSideRouting(client)) checkSlots(client, [command]);
@@ -231,7 +237,7 @@ export class Router implements CommandRouter {
       return this.#executor.withStableMap(() =>
         this.#executor.runCrossShard(command, reply, runCrossShardCommand),
       );
-    holdNotificationsIfOvertaking(parts, shard, command);
+    delayNotificationsIfOvertaking(parts, shard, command);
     return this.#onShard(shard, command, reply);
   }
 
@@ -239,7 +245,7 @@ export class Router implements CommandRouter {
    * Returns a promise if a command on keys must wait. A cross-shard command waits so that earlier
    * commands do not run inside its transaction.
    */
-  #inOrder(shard: number, command: CountedCommand): Promise<void> | undefined {
+  #inOrder(shard: number, command: CommandWithStats): Promise<void> | undefined {
     const { forwarder } = this.#executor.state.parts;
     if (shard === MULTIPLE_SHARDS) return forwarder.idle();
     this.#awaitsScript &&= !forwarder.isIdle;
@@ -250,7 +256,7 @@ export class Router implements CommandRouter {
     // write after blocking.
     if (usesOtherKeys || command.spec.flags.includes("blocking")) {
       if (!forwarder.mayOvertake(shard)) return undefined;
-      return forwarder.idleExceptOn(shard) ?? localWritesSettled(this.#client);
+      return forwarder.idleExceptOn(shard) ?? waitForDurableLocalWrites(this.#client);
     }
     return this.#awaitsScript ? forwarder.idleExceptOn(shard) : undefined;
   }
@@ -259,7 +265,7 @@ export class Router implements CommandRouter {
    * Runs a blocking command. Slot map changes do not wait for it, so it may have to be routed
    * again.
    */
-  #blocking(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
+  #blocking(shard: number, command: CommandWithStats, reply: ReplyWriter): Done {
     if (shard === MULTIPLE_SHARDS)
       return this.#executor.runCrossShard(command, reply, runCrossShardBlocking);
     const { routes } = this.#host.shards;
@@ -273,7 +279,7 @@ export class Router implements CommandRouter {
     });
   }
 
-  #onShard(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
+  #onShard(shard: number, command: CommandWithStats, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.#executor.state;
     const { coordinator, links, forwarder } = parts;
@@ -296,7 +302,7 @@ export class Router implements CommandRouter {
     return this.#executor.runRemotely(shard, command, reply);
   }
 
-  #onKeyspace(command: CountedCommand, reply: ReplyWriter): Done {
+  #onKeyspace(command: CommandWithStats, reply: ReplyWriter): Done {
     const { shards } = this.#host;
     if (!usesClientSideRouting(this.#client)) {
       return this.#executor.withStableMap(() =>
@@ -311,7 +317,7 @@ export class Router implements CommandRouter {
     return withFinally(invalidateAll, () => this.#onShard(shards.links.own, command, reply));
   }
 
-  #onConnection(command: CountedCommand, reply: ReplyWriter): Done {
+  #onConnection(command: CommandWithStats, reply: ReplyWriter): Done {
     const client = this.#client;
     const name = fullCommandName(command);
     if (name === "exec") return this.#exec(command, reply);
@@ -325,7 +331,7 @@ export class Router implements CommandRouter {
     }
     if (name === "unwatch" || (name === "discard" && client.queue !== undefined)) this.unwatch();
     const isOfSlot = name.endsWith("keysinslot") && !usesClientSideRouting(client);
-    const slot = isOfSlot ? slotArgument(command.args) : -1;
+    const slot = isOfSlot ? parseHashSlotArgument(command.args) : -1;
     if (slot >= 0) return this.#onShard(this.#host.shards.routes.map.ownerOf(slot), command, reply);
     const done = runCommand(client, command, reply);
     return name === "commit" && done !== undefined
@@ -337,7 +343,7 @@ export class Router implements CommandRouter {
    * Runs a subscription command, and delays the reply until all processes know of it. Any message
    * published after the reply must reach the subscriber.
    */
-  async #shared(command: CountedCommand, reply: ReplyWriter): Promise<void> {
+  async #shared(command: CommandWithStats, reply: ReplyWriter): Promise<void> {
     const client = this.#client;
     await this.#executor.waitUnlessReset(Promise.resolve());
     const before = client.connection.expect?.(undefined);
@@ -348,7 +354,7 @@ export class Router implements CommandRouter {
     }
   }
 
-  #exec(command: CountedCommand, reply: ReplyWriter): Done {
+  #exec(command: CommandWithStats, reply: ReplyWriter): Done {
     const client = this.#client;
     const { watches } = this.#executor.state;
     const { queue } = client;

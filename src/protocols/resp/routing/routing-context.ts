@@ -1,5 +1,5 @@
 /** Holds the per-client state that commands need to run on other shards. */
-import { keySlot } from "../../../base/crc16.ts";
+import { hashSlotOfKey } from "../../../base/crc16.ts";
 import type { Links } from "../../../cluster/links.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { DiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
@@ -7,26 +7,26 @@ import type { Coordinator } from "../../../sharding/transactions/coordinator.ts"
 import type { Shards } from "../../../sharding/shards.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { abortOnFatalError } from "../transaction-failure.ts";
-import { Forwarder } from "./forwarder.ts";
-import type { ForwarderHost } from "./forwarder.ts";
+import { ShardForwarder } from "./forwarder.ts";
+import type { ShardForwarderHost } from "./forwarder.ts";
 import { keyArguments } from "./command-routes.ts";
 import { runWhenAdmitted, errorReply, captureReply } from "./run-locally.ts";
 import type { LocalShardSession } from "./run-locally.ts";
-import type { SharedClients } from "./shared-clients.ts";
+import type { CrossProcessRespState } from "./shared-clients.ts";
 
 /** The placeholder shard number of a command whose keys are on several shards. */
 export const MULTIPLE_SHARDS = -1;
 
-export interface RoutingHost extends ForwarderHost {
-  readonly shared: SharedClients;
+export interface RoutingHost extends ShardForwarderHost {
+  readonly shared: CrossProcessRespState;
 }
 
 export class RoutingContext implements LocalShardSession {
   readonly client: RespClient;
   readonly shards: Shards;
   readonly links: Links;
-  readonly shared: SharedClients;
-  readonly forwarder: Forwarder;
+  readonly shared: CrossProcessRespState;
+  readonly forwarder: ShardForwarder;
   readonly coordinator: Coordinator;
   /** The locks that earlier attempts of the running EXEC found to be needed. */
   found: DiscoveredLocks | undefined;
@@ -38,7 +38,7 @@ export class RoutingContext implements LocalShardSession {
     this.shards = host.shards;
     this.links = host.shards.links;
     this.shared = host.shared;
-    this.forwarder = new Forwarder(client, host);
+    this.forwarder = new ShardForwarder(client, host);
     this.coordinator = this.forwarder.coordinator;
   }
 
@@ -59,13 +59,13 @@ export class RoutingContext implements LocalShardSession {
     } = command;
     if (command.spec.readsOtherKeys?.(args) === true) return MULTIPLE_SHARDS;
     const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
-    if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
+    if (isFirstOnly) return map.ownerOf(hashSlotOfKey(args[0] as Buffer));
     // Inside a transaction, treat a script as cross-shard: it may need locks or shards that only
     // the transaction's coordinator can add.
     if (command.spec.group === "scripting" && this.coordinator.isOpen) return MULTIPLE_SHARDS;
     let owner: number | undefined;
     for (const key of keyArguments(command)) {
-      const own = map.ownerOf(keySlot(key));
+      const own = map.ownerOf(hashSlotOfKey(key));
       if (owner !== undefined && own !== owner) return MULTIPLE_SHARDS;
       owner = own;
     }

@@ -22,12 +22,12 @@ import type { RespServerOptions } from "../resp-server.ts";
 import { ProxiedSession } from "./proxied-session.ts";
 import type { CommandBatch } from "./proxied-session.ts";
 import { SessionProxy } from "./session-proxy.ts";
-import { Router } from "./router.ts";
-import type { RouterHost } from "./router.ts";
-import { SharedClients } from "./shared-clients.ts";
+import { ShardCommandRouter } from "./router.ts";
+import type { ShardCommandRouterHost } from "./router.ts";
+import { CrossProcessRespState } from "./shared-clients.ts";
 import { createPerShardArray } from "../../../cluster/links.ts";
 import { deliverToSubscribers } from "../messages.ts";
-import { portableError } from "../transaction-failure.ts";
+import { toSerializableError } from "../transaction-failure.ts";
 
 /** The calls between processes. `client` is the number of the client's transaction coordinator. */
 interface Calls {
@@ -42,9 +42,9 @@ interface Calls {
   consumes(client: number, all: readonly NamespacedConsumedTopic[]): void;
 }
 
-export class Routing implements RespRouting, RouterHost {
+export class RespShardRouting implements RespRouting, ShardCommandRouterHost {
   readonly shards: Shards;
-  readonly shared: SharedClients;
+  readonly shared: CrossProcessRespState;
   /**
    * The server for proxied sessions. It has no limits, because the client's process enforces them.
    */
@@ -61,7 +61,7 @@ export class Routing implements RespRouting, RouterHost {
     const { links } = shards;
     this.shards = shards;
     this.#server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
-    this.shared = new SharedClients(links, this.#server);
+    this.shared = new CrossProcessRespState(links, this.#server);
     this.#sessions = createPerShardArray(() => new Map());
     this.#proxies = createPerShardArray(() => new Map());
     this.#slabs = createPerShardArray(() => new ReplySlab());
@@ -82,7 +82,7 @@ export class Routing implements RespRouting, RouterHost {
       push: (from, client, bytes) => this.#proxies[from]?.get(client)?.push(bytes),
       consumes: (from, client, all) => this.#proxies[from]?.get(client)?.consumes(all),
     });
-    links.describe = portableError;
+    links.describe = toSerializableError;
     links.onDown((shard) => {
       const lost = [...must(this.#proxies[shard]).values()];
       this.#proxies[shard]?.clear();
@@ -91,7 +91,7 @@ export class Routing implements RespRouting, RouterHost {
   }
 
   routerFor(client: RespClient): CommandRouter {
-    return new Router(client, this);
+    return new ShardCommandRouter(client, this);
   }
 
   portOf(shard: number): ShardPort | undefined {

@@ -3,7 +3,7 @@
  * lasts until the writer's earlier commands on other shards are visible. See notification-holds.ts.
  */
 import { must } from "../../../base/assert.ts";
-import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
+import type { CommandWithStats, RespClient, SentCommand } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { keyNames, routeOfCommand } from "./command-routes.ts";
@@ -13,9 +13,9 @@ import { hasNamespace, replyWriterFor } from "./run-locally.ts";
  * Runs a command. A blocking command replies only once the notifications of its keys are no longer
  * delayed.
  */
-export function runAfterHolds(
+export function runWithDelayedReply(
   client: RespClient,
-  command: CountedCommand,
+  command: CommandWithStats,
   reply: ReplyWriter,
 ): void | Promise<void> {
   const isBlocking = command.spec.flags.includes("blocking") && routeOfCommand(command) === "keys";
@@ -23,7 +23,7 @@ export function runAfterHolds(
   const writer = replyWriterFor(client);
   const write = (): void | Promise<void> => {
     const bytes = must(writer.take());
-    const released = holdsReleased(client, command);
+    const released = waitForDelayedNotifications(client, command);
     return released === undefined ? reply.raw(bytes) : released.then(() => reply.raw(bytes));
   };
   const done = runCommand(client, command, writer);
@@ -34,7 +34,7 @@ export function runAfterHolds(
  * Resolves when the notifications of a command's keys are no longer delayed. Rejects if the
  * command's write is lost.
  */
-export function holdsReleased(
+export function waitForDelayedNotifications(
   client: RespClient,
   command: SentCommand,
 ): Promise<unknown> | undefined {

@@ -5,7 +5,7 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
-import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
+import type { CommandWithStats, RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import { runQueued } from "../multi-queue.ts";
 import { errorText, ReplyError } from "../reply-error.ts";
@@ -130,7 +130,7 @@ function needOf(commands: readonly SentCommand[], version: number): KeyAccess {
  * Waits until the client's writes on this shard are durable, so that a command on another shard
  * takes effect after them. It never rejects, because the replies of those writes report a loss.
  */
-export function localWritesSettled({ session }: RespClient): Promise<void> | undefined {
+export function waitForDurableLocalWrites({ session }: RespClient): Promise<void> | undefined {
   const { awaited } = session;
   return awaited?.state === "pending" ? awaited.settled.catch(() => {}) : undefined;
 }
@@ -166,7 +166,10 @@ export function errorReply(error: unknown): Buffer {
  * Schedules a queued command to run in the operation that commits this shard's part (`branch`) of a
  * cross-shard transaction. Its reply is appended to the branch's results.
  */
-export function runAtCommit({ client, branch }: LocalShardSession, command: CountedCommand): void {
+export function runAtCommit(
+  { client, branch }: LocalShardSession,
+  command: CommandWithStats,
+): void {
   const { session } = client;
   const context = clientContextOf(client);
   must(session.transaction).atCommit((tx) => {

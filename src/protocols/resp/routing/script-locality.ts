@@ -4,7 +4,7 @@
  * cross-shard-script.ts.
  */
 import { must } from "../../../base/assert.ts";
-import { keySlot } from "../../../base/crc16.ts";
+import { hashSlotOfKey } from "../../../base/crc16.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -15,7 +15,7 @@ import { reasonLocksNeeded } from "../../../sharding/links/local-shard.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
-import { TransactionError } from "../reply-error.ts";
+import { TransactionAbortError } from "../reply-error.ts";
 import { mapEntriesOf, isWrite, keyArguments, routeOfCommand } from "./command-routes.ts";
 import { canChangeEventsLocally, changesEvents, shardOfEventChange } from "./topic-routes.ts";
 
@@ -29,7 +29,7 @@ export interface DeclaredKeys {
 }
 
 /** Thrown when a script needs another shard. It undoes the script and any enclosing MULTI. */
-export class OtherShardError extends TransactionError {
+export class OtherShardError extends TransactionAbortError {
   /** A shard that may have all the data that the script needs. */
   readonly shard: number | undefined;
 
@@ -64,7 +64,7 @@ export function checkIsLocal(
   if (place === "keys") {
     if (command.spec.readsOtherKeys?.(command.args) === true) throw new OtherShardError();
     const all = keyArguments(command);
-    if (all.some((key) => map.ownerOf(keySlot(key)) !== own)) throw new OtherShardError();
+    if (all.some((key) => map.ownerOf(hashSlotOfKey(key)) !== own)) throw new OtherShardError();
     if (branch.admission.canSkipAdmit(map.version)) return;
     const admitted = session.namespaceName === declared.namespace ? declared.keys : [];
     const databases = otherDatabases(command);

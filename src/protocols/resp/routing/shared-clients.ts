@@ -22,7 +22,7 @@ interface Calls {
   placeOf(cursor: number, of: Key): Key;
 }
 
-export class SharedClients {
+export class CrossProcessRespState {
   /** The address of each shard for Redis Cluster clients, indexed by shard. */
   readonly ports: (ShardPort | undefined)[] = [];
   readonly cursors: ScanCursors;

@@ -4,13 +4,13 @@
  * see transactions atomically.
  */
 import { must } from "../../../base/assert.ts";
-import { keySlot } from "../../../base/crc16.ts";
+import { hashSlotOfKey } from "../../../base/crc16.ts";
 import type { LinkService } from "../../../cluster/links.ts";
 import type { NodeReplicas } from "../../../sharding/copies/node-replicas.ts";
 import { ConnectedClient } from "../client.ts";
 import type {
   ClientConnection,
-  CountedCommand,
+  CommandWithStats,
   RespStaleReads,
   RespClient,
   SentCommand,
@@ -86,7 +86,7 @@ export class RespReplicaReads implements RespStaleReads {
     return this.#copies.documents.has(client.session.context, bucket);
   }
 
-  run(client: RespClient, command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
+  run(client: RespClient, command: CommandWithStats, reply: ReplyWriter): void | Promise<void> {
     const { router, session } = client;
     // A write ends stale reads, just as it moves a follower's connection to the leader.
     if (isWrite(command) || client.queue?.mayWrite === true) client.readsOld = false;
@@ -120,7 +120,7 @@ export class RespReplicaReads implements RespStaleReads {
     this.#refresh();
     const { map } = keys;
     if (map.isMoving || map.shards.length === 1) return undefined;
-    const ofKeys = () => keyArguments(command).map((key) => map.ownerOf(keySlot(key)));
+    const ofKeys = () => keyArguments(command).map((key) => map.ownerOf(hashSlotOfKey(key)));
     const [shard, other] = new Set(
       group === "zmap" ? this.#ownerOfMap(session.namespaceName) : ofKeys(),
     );

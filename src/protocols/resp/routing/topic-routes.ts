@@ -101,7 +101,7 @@ export function canChangeEventsLocally(
   return id === undefined || !topics.isAway(topicRef(id, String(args[0])));
 }
 
-/** Whether a command of the open transaction runs as a DeferredCommand. */
+/** Whether a command of the open transaction runs as a DeferredEventCommand. */
 export function isDeferredToCommit(parts: TopicRoutingContext, command: SentCommand): boolean {
   const {
     shards: { topics },

@@ -13,7 +13,7 @@ import type { SessionProxy } from "./session-proxy.ts";
 
 const unwatch = { name: Buffer.from("unwatch"), args: [] };
 
-export class Watches {
+export class WatchedKeys {
   readonly #parts: RoutingContext;
   readonly #sessions = new Map<number, SessionProxy>();
   #keys: (readonly [namespaceId: number, keys: readonly Key[]])[] = [];

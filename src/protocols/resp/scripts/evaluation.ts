@@ -37,7 +37,11 @@ export function scriptCallOf(
 }
 
 /** Writes a script's result as the reply, and returns whether it is an error. */
-export function writeResult(result: Value, reply: ReplyWriter, version: RespVersion): boolean {
+export function writeScriptResult(
+  result: Value,
+  reply: ReplyWriter,
+  version: RespVersion,
+): boolean {
   const { onError } = reply;
   const hasFailed = result instanceof Table && typeof result.get("err") === "string";
   if (hasFailed && result.get(errorCountedField) === true) reply.onError = undefined;

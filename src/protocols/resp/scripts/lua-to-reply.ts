@@ -10,13 +10,13 @@ const ELEMENT_BYTES = 64;
 const LINE_STEPS = 50;
 const TABLE_STEPS = 20;
 
-export interface Output {
+export interface ScriptReplyOutput {
   readonly reply: ReplyWriter;
   /** The protocol version that the script selected with redis.setresp(). */
   readonly version: RespVersion;
 }
 
-export function luaToReply(value: Value, output: Output, depth = 0): void {
+export function luaToReply(value: Value, output: ScriptReplyOutput, depth = 0): void {
   const { reply, version } = output;
   chargeAllocation(ELEMENT_BYTES + (typeof value === "string" ? value.length : 0));
   if (typeof value === "string") reply.binary(value);
@@ -66,7 +66,7 @@ function writeTyped(reply: ReplyWriter, header: string, text: string): void {
   else reply.raw(Buffer.from(`${header}${text}\r\n`, "latin1"));
 }
 
-function writeCollection(table: Table, output: Output, depth: number): void {
+function writeCollection(table: Table, output: ScriptReplyOutput, depth: number): void {
   const { reply } = output;
   chargeSteps(TABLE_STEPS);
   const map = table.get("map");

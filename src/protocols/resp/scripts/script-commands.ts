@@ -11,17 +11,17 @@ import { accessDenial, denyAccess } from "../access.ts";
 import { admitInScript } from "../admit-command.ts";
 import { countItems } from "../command-keys.ts";
 import { mayWrite } from "../command-writes.ts";
-import type { CommandSpec, CountedCommand, RespClient } from "../command.ts";
+import type { CommandSpec, CommandWithStats, RespClient } from "../command.ts";
 import { findReadOption } from "../commands/streams/reads.ts";
 import { transactionRole } from "../in-transaction.ts";
-import { errorText, ReplyError, TransactionError } from "../reply-error.ts";
+import { errorText, ReplyError, TransactionAbortError } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import { checkIsLocal } from "../routing/script-locality.ts";
 import type { DeclaredKeys } from "../routing/script-locality.ts";
 import { runCommand } from "../run-command.ts";
 import { resolveSubcommand } from "../subcommands.ts";
-import { failsTransaction } from "../transaction-failure.ts";
+import { isFatalToTransaction } from "../transaction-failure.ts";
 import { replyToLua } from "./reply-to-lua.ts";
 
 /** Up to this length, a copy loop is faster than a native call. */
@@ -45,7 +45,7 @@ const slab = { memory: new ArrayBuffer(SLAB_BYTES), used: 0 };
 /** A cache of encoded command names, keyed by their spelling in scripts. */
 const names = new Map<string, Buffer>();
 
-export class ScriptCommands implements ScriptHost {
+export class ScriptCommandRunner implements ScriptHost {
   readonly #client: RespClient;
   readonly #declared: DeclaredKeys;
   readonly #isReadOnly: boolean;
@@ -63,7 +63,7 @@ export class ScriptCommands implements ScriptHost {
       this.#execute(this.checked(words), writer);
     } catch (error) {
       writer.rewind(0);
-      if (failsTransaction(error)) throw error;
+      if (isFatalToTransaction(error)) throw error;
       writer.error(errorText(error));
     }
     return replyToLua(must(writer.take()));
@@ -76,7 +76,7 @@ export class ScriptCommands implements ScriptHost {
   }
 
   /** Returns the parsed command if it may run, without counting or logging anything. */
-  permitted(words: readonly string[]): CountedCommand | undefined {
+  permitted(words: readonly string[]): CommandWithStats | undefined {
     const command = this.#parse(words);
     if (command === undefined) return undefined;
     const { spec, args } = command;
@@ -85,7 +85,7 @@ export class ScriptCommands implements ScriptHost {
     return accessDenial(this.#client, spec, args) === undefined ? command : undefined;
   }
 
-  #execute(command: CountedCommand, reply: ReplyWriter): void {
+  #execute(command: CommandWithStats, reply: ReplyWriter): void {
     checkIsLocal(this.#client, command, this.#declared);
     const done = runCommand(this.#client, command, reply);
     if (done === undefined) return;
@@ -93,10 +93,10 @@ export class ScriptCommands implements ScriptHost {
     // its reply cannot reach a later script.
     writer = new ReplyWriter();
     done.catch(() => undefined);
-    throw new TransactionError(`ERR ${command.spec.name} must not wait inside a script`);
+    throw new TransactionAbortError(`ERR ${command.spec.name} must not wait inside a script`);
   }
 
-  #parse(words: readonly string[]): CountedCommand | undefined {
+  #parse(words: readonly string[]): CommandWithStats | undefined {
     const { table, clients } = this.#client.server;
     const word = words[0] as string;
     const known = names.get(word);
@@ -114,7 +114,7 @@ export class ScriptCommands implements ScriptHost {
   /**
    * Parses a command and counts it against the limits. Throws its error reply if it may not run.
    */
-  checked(words: readonly string[]): CountedCommand {
+  checked(words: readonly string[]): CommandWithStats {
     const command = this.#parse(words);
     if (command === undefined) throw new ReplyError("ERR Unknown Redis command called from script");
     try {
@@ -126,7 +126,7 @@ export class ScriptCommands implements ScriptHost {
     return command;
   }
 
-  #check(command: CountedCommand): void {
+  #check(command: CommandWithStats): void {
     const client = this.#client;
     const { spec, args } = command;
     const named = resolveSubcommand(spec, args);

@@ -6,7 +6,12 @@
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../../base/errors.ts";
-import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../base/protobuf.ts";
+import {
+  ProtobufReader,
+  WIRE_TYPE_BYTES,
+  WIRE_TYPE_FIXED64,
+  WIRE_TYPE_VARINT,
+} from "../../../../base/protobuf.ts";
 import { jsonItems, jsonMembers, parseJsonPart } from "../json-parts.ts";
 
 /** The maximum size of a message that is decoded in one step. */
@@ -111,13 +116,15 @@ export interface OtlpEncoding {
   decode(part: EncodedField): unknown;
 }
 
-export function invalidOtlp(text: string): CronosError {
+export function invalidOtlpError(text: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", text);
 }
 
 function checkSize({ name, bytes }: EncodedField): void {
   if (bytes.length <= DECODED_BYTES_MAX) return;
-  throw invalidOtlp(`${name} has ${bytes.length} bytes: expected at most ${DECODED_BYTES_MAX}`);
+  throw invalidOtlpError(
+    `${name} has ${bytes.length} bytes: expected at most ${DECODED_BYTES_MAX}`,
+  );
 }
 
 /**
@@ -142,7 +149,7 @@ export const jsonEncoding: OtlpEncoding = {
   },
   decode(part) {
     checkSize(part);
-    if (!isUtf8(part.bytes)) throw invalidOtlp(`${part.name} must be UTF-8`);
+    if (!isUtf8(part.bytes)) throw invalidOtlpError(`${part.name} must be UTF-8`);
     return parseJsonPart({ bytes: part.bytes, weight: 0 }, part.name, (text) => {
       if (!/[^\d"]\d{16}/.test(text)) return text;
       return text.replaceAll(longNumbers, (found) => (found[0] === '"' ? found : `"${found}"`));
@@ -176,17 +183,18 @@ export const protobufEncoding: OtlpEncoding = {
 };
 
 function wireTypeOf(type: string): number {
-  if (type === "double" || type === "fixed64" || type === "sfixed64") return wireFixed64;
+  if (type === "double" || type === "fixed64" || type === "sfixed64") return WIRE_TYPE_FIXED64;
   const isVarint = type === "varint" || type === "int64" || type === "zigzag" || type === "bool";
-  return isVarint ? wireVarint : wireBytes;
+  return isVarint ? WIRE_TYPE_VARINT : WIRE_TYPE_BYTES;
 }
 
 /** Reads the encoded value that follows a tag, and checks its wire type. */
 function valueBytes(reader: ProtobufReader, tag: number, [name, type]: Field): Buffer {
   const found = tag & 7;
   const expected = wireTypeOf(type);
-  if (found !== expected) throw invalidOtlp(`${name} has wire type ${found}: expected ${expected}`);
-  if (found === wireBytes) return reader.view() as Buffer;
+  if (found !== expected)
+    throw invalidOtlpError(`${name} has wire type ${found}: expected ${expected}`);
+  if (found === WIRE_TYPE_BYTES) return reader.view() as Buffer;
   const start = reader.at;
   reader.skip(tag);
   return reader.bytes.subarray(start, reader.at) as Buffer;
@@ -195,7 +203,7 @@ function valueBytes(reader: ProtobufReader, tag: number, [name, type]: Field): B
 function decodeValue(bytes: Buffer, type: string, level: number): unknown {
   switch (type) {
     case "string":
-      if (!isUtf8(bytes)) throw invalidOtlp("a string is not UTF-8");
+      if (!isUtf8(bytes)) throw invalidOtlpError("a string is not UTF-8");
       return bytes.toString("utf8");
     case "bytes":
       return bytes.toString("base64");
@@ -206,7 +214,7 @@ function decodeValue(bytes: Buffer, type: string, level: number): unknown {
     case "sfixed64":
       return bytes.readBigInt64LE();
     default:
-      if (wireTypeOf(type) !== wireVarint) return decodeMessage(bytes, type, level);
+      if (wireTypeOf(type) !== WIRE_TYPE_VARINT) return decodeMessage(bytes, type, level);
   }
   const value = bytes.reduceRight((high, byte) => (high << 7n) | BigInt(byte & 0x7f), 0n);
   if (type === "bool") return value !== 0n;
@@ -216,7 +224,7 @@ function decodeValue(bytes: Buffer, type: string, level: number): unknown {
 
 function decodeMessage(bytes: Buffer, message: string, level: number): unknown {
   if (level > NESTING_DEPTH_MAX)
-    throw invalidOtlp(`messages are nested in more than ${NESTING_DEPTH_MAX} levels`);
+    throw invalidOtlpError(`messages are nested in more than ${NESTING_DEPTH_MAX} levels`);
   const values: Record<string, unknown> = {};
   const reader = new ProtobufReader(bytes);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -231,7 +239,7 @@ function decodeMessage(bytes: Buffer, message: string, level: number): unknown {
     };
     const list = isList && ((values[name] ??= []) as unknown[]);
     if (list === undefined) values[name] = read(reader, tag);
-    else if ((tag & 7) === wireBytes && wireTypeOf(type) !== wireBytes) {
+    else if ((tag & 7) === WIRE_TYPE_BYTES && wireTypeOf(type) !== WIRE_TYPE_BYTES) {
       const packed = new ProtobufReader(reader.view());
       while (packed.at < packed.end) list.push(read(packed, wireTypeOf(type)));
     } else list.push(read(reader, tag));

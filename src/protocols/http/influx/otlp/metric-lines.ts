@@ -7,7 +7,7 @@ import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
-import { invalidOtlp } from "./messages.ts";
+import { invalidOtlpError } from "./messages.ts";
 import type { OtlpEncoding, EncodedField } from "./messages.ts";
 import { fieldsOfPoint } from "./point-fields.ts";
 import { attributesIn, asInteger, repeatedField, asMessage, asString } from "./values.ts";
@@ -104,13 +104,15 @@ export class OtlpLineConverter {
     }
     this.#drops.add("invalid", `${name}: ${fault}`);
     if (this.#drops.countOf(["invalid"]) <= INVALID_POINTS_MAX) return undefined;
-    throw invalidOtlp(`More than ${INVALID_POINTS_MAX} data points are invalid: ${name}: ${fault}`);
+    throw invalidOtlpError(
+      `More than ${INVALID_POINTS_MAX} data points are invalid: ${name}: ${fault}`,
+    );
   }
 
   #line(part: EncodedField, context: Context, name: string): string | undefined {
     const point = asMessage(this.#encoding.decode(part), "a data point");
     const time = asInteger(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
-    if (time === 0n) throw invalidOtlp("a data point has no timeUnixNano");
+    if (time === 0n) throw invalidOtlpError("a data point has no timeUnixNano");
     const key = formatSeriesKey(context.metric, [...withTags(context, attributesIn(point)).tags]);
     const all = fieldsOfPoint(point, part.type);
     const { length: exemplars } = repeatedField(point, "exemplars");
@@ -141,7 +143,8 @@ function withTags(context: Context, added: readonly (readonly [string, string])[
       const before: string | undefined = tags.get(key);
       tags.set(key, value);
       length += key.length + value.length;
-      if (length > KEY_BYTES_MAX) throw invalidOtlp(`attributes exceed ${KEY_BYTES_MAX} bytes`);
+      if (length > KEY_BYTES_MAX)
+        throw invalidOtlpError(`attributes exceed ${KEY_BYTES_MAX} bytes`);
       key = `outer.${key}`;
       value = before === value ? undefined : before;
     }

@@ -1,7 +1,7 @@
 /**
  * Maps each kind of OTLP data point to line protocol fields. docs/guides/metrics.md has the table.
  */
-import { invalidOtlp } from "./messages.ts";
+import { invalidOtlpError } from "./messages.ts";
 import { asDouble, asInteger, repeatedField, asMessage } from "./values.ts";
 import type { OtlpMessage } from "./values.ts";
 
@@ -36,7 +36,7 @@ export function fieldsOfPoint(point: OtlpMessage, type: string): LineFields {
 function numberOf(point: OtlpMessage): number | string {
   if (point.has("asInt")) return `${asInteger(point.get("asInt"), "asInt", "signed")}i`;
   if (point.has("asDouble")) return asDouble(point.get("asDouble"), "asDouble");
-  throw invalidOtlp("a data point has neither asDouble nor asInt");
+  throw invalidOtlpError("a data point has neither asDouble nor asInt");
 }
 
 function countOf(value: unknown, name: string): bigint {
@@ -48,7 +48,7 @@ function quantilesOf(point: OtlpMessage): LineFields {
     const pair = asMessage(each, "quantileValues");
     const quantile = asDouble(pair.get("quantile"), "quantile");
     const isValid = quantile >= 0 && quantile <= 1;
-    if (!isValid) throw invalidOtlp(`quantile is ${quantile}: expected 0 to 1`);
+    if (!isValid) throw invalidOtlpError(`quantile is ${quantile}: expected 0 to 1`);
     return [`quantile_${quantile}`, asDouble(pair.get("value"), "value")];
   });
 }
@@ -60,10 +60,12 @@ function bucketsOf(point: OtlpMessage): LineFields {
     asDouble(each, "explicitBounds"),
   );
   if (counts.length !== bounds.length + 1 && counts.length + bounds.length > 0) {
-    throw invalidOtlp(`bucketCounts has ${counts.length} items: expected ${bounds.length + 1}`);
+    throw invalidOtlpError(
+      `bucketCounts has ${counts.length} items: expected ${bounds.length + 1}`,
+    );
   }
   if (bounds.some((bound, at) => Number.isNaN(bound) || bound <= (bounds[at - 1] ?? NaN))) {
-    throw invalidOtlp("explicitBounds must ascend");
+    throw invalidOtlpError("explicitBounds must ascend");
   }
   let total = 0n;
   return counts.map((count, at) => {

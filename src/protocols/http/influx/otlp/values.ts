@@ -2,14 +2,14 @@
  * Checks the values of decoded messages. In JSON, numbers may be strings, and a missing field or
  * null is the default. All functions throw INVALID_ARGUMENT.
  */
-import { camelCase, invalidOtlp, NESTING_DEPTH_MAX } from "./messages.ts";
+import { camelCase, invalidOtlpError, NESTING_DEPTH_MAX } from "./messages.ts";
 
 /** The fields of a message, by their names in camel case. */
 export type OtlpMessage = ReadonlyMap<string, unknown>;
 
 function unexpected(name: string, value: unknown, expected: string): Error {
   const shown = typeof value === "object" ? "an object or array" : String(value).slice(0, 100);
-  return invalidOtlp(`${name} is ${shown}: expected ${expected}`);
+  return invalidOtlpError(`${name} is ${shown}: expected ${expected}`);
 }
 
 export function asMessage(value: unknown, name: string): OtlpMessage {
@@ -56,7 +56,7 @@ export function asInteger(value: unknown, name: string, sign: "signed" | "unsign
 /** Returns a message's attributes as pairs of strings. Arrays and maps are encoded as JSON. */
 export function attributesIn(message: OtlpMessage): (readonly [string, string])[] {
   return pairsOf(repeatedField(message, "attributes"), 0).map(([key, value]) => {
-    if (key === "") throw invalidOtlp("an attribute has no key");
+    if (key === "") throw invalidOtlpError("an attribute has no key");
     return [key, value.text ?? value.json];
   });
 }
@@ -76,7 +76,7 @@ function pairsOf(list: readonly unknown[], level: number): (readonly [string, An
 
 function anyValueOf(given: unknown, level: number): AnyValue {
   if (level > NESTING_DEPTH_MAX)
-    throw invalidOtlp(`an attribute has more than ${NESTING_DEPTH_MAX} levels`);
+    throw invalidOtlpError(`an attribute has more than ${NESTING_DEPTH_MAX} levels`);
   for (const [kind, value] of asMessage(given, "value")) {
     const items = (): readonly unknown[] => repeatedField(asMessage(value, kind), "values");
     switch (kind) {

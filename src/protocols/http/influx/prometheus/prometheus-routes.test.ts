@@ -10,7 +10,7 @@ import {
   writeRequestCodec,
 } from "./messages.ts";
 import { encodeSnappy, decompressSnappy } from "../../../../base/snappy.ts";
-import { staleSample } from "./stale-marker.ts";
+import { encodeStaleMarker } from "./stale-marker.ts";
 
 const up = [
   { name: "__name__", value: "up" },
@@ -83,7 +83,12 @@ test("staleness markers are stored and read back unchanged", async () => {
     const labels = timeSeriesCodec.encode({ labels: up, samples: [] });
     return encodeBytesField(1, Buffer.concat([labels, ...samples]));
   };
-  const written = series(sample(1, 1000), staleSample(2000), sample(NaN, 3000), sample(2, 4000));
+  const written = series(
+    sample(1, 1000),
+    encodeStaleMarker(2000),
+    sample(NaN, 3000),
+    sample(2, 4000),
+  );
   assert.equal(await post("/api/v1/prom/write?db=db", encodeSnappy(written)), "204 ");
   const rows = await post("/query?db=db&epoch=ms&q=SELECT%20value,stale%20FROM%20up", "");
   assert.match(rows, /"values":\[\[1000,1,null\],\[2000,null,true\],\[4000,2,null\]\]/);
@@ -91,7 +96,7 @@ test("staleness markers are stored and read back unchanged", async () => {
   const query = readRequestCodec.encode({ queries: [{ from: 0, to: 9000, matchers }] });
   const url = "/api/v1/prom/read?db=db";
   const { rawPayload } = await server.inject({ method: "POST", url, body: encodeSnappy(query) });
-  const read = series(sample(1, 1000), staleSample(2000), sample(2, 4000));
+  const read = series(sample(1, 1000), encodeStaleMarker(2000), sample(2, 4000));
   assert.deepEqual(decompressSnappy(rawPayload, 1000), encodeBytesField(1, read));
   await server.close();
 });

@@ -6,7 +6,7 @@ import { influxError } from "../influx-route.ts";
 import { collectLines, forEachTimeSliced } from "../convert-lines.ts";
 import { DroppedSampleCounter } from "../dropped-samples.ts";
 import { storeLines } from "../store-lines.ts";
-import { writeErrorResponse } from "../write-routes.ts";
+import { responseForWriteError } from "../write-routes.ts";
 import { encodeReadResponse, translateReadRequest } from "./remote-read.ts";
 import type { TranslatedQuery } from "./remote-read.ts";
 import { samplesToLineProtocol, detectVersion2 } from "./remote-write.ts";
@@ -31,7 +31,7 @@ const write: InfluxRoute = {
       return outcome;
     } catch (error) {
       drops.fail(error);
-      return writeErrorResponse(error, database);
+      return responseForWriteError(error, database);
     } finally {
       drops.report(backend, { protocol: "prometheus", database });
     }

@@ -6,7 +6,7 @@ import { quoteName, quoteString } from "../../../../influxql/quote.ts";
 import { MILLISECOND_NS } from "../../../../models/series/catalog/series-time.ts";
 import type { Label, LabelMatcher, RemoteReadQuery, Sample } from "./messages.ts";
 import { readRequestCodec, timeSeriesCodec } from "./messages.ts";
-import { staleSample } from "./stale-marker.ts";
+import { encodeStaleMarker } from "./stale-marker.ts";
 import { labelOfTag, tagOfLabel } from "./label-tags.ts";
 import { compareNames } from "../../../../engine/series/state/statement-context.ts";
 
@@ -130,7 +130,7 @@ function samplesOf({ rows }: ResultSeries): Buffer[] {
       samples.push({ value: Number(value), timestamp });
     } else if (isStale === true) {
       flush();
-      pieces.push(staleSample(timestamp));
+      pieces.push(encodeStaleMarker(timestamp));
     }
   }
   flush();

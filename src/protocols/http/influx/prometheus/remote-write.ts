@@ -9,7 +9,12 @@
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../../../base/errors.ts";
-import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../base/protobuf.ts";
+import {
+  ProtobufReader,
+  WIRE_TYPE_BYTES,
+  WIRE_TYPE_FIXED64,
+  WIRE_TYPE_VARINT,
+} from "../../../../base/protobuf.ts";
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
@@ -25,7 +30,7 @@ const STEP_FIELDS = 256;
 const nameLabel = "__name__";
 const namelessMeasurement = "prom_metric_not_specified";
 
-const bytesTag = (field: number): number => (field << 3) | wireBytes;
+const bytesTag = (field: number): number => (field << 3) | WIRE_TYPE_BYTES;
 /** The protobuf tags that differ between the two protocol versions. */
 const tagsOf = {
   1: { series: bytesTag(1), exemplar: bytesTag(3), histogram: bytesTag(4) },
@@ -34,7 +39,7 @@ const tagsOf = {
 const labelTag = bytesTag(1);
 const sampleTag = bytesTag(2);
 const symbolTag = bytesTag(4);
-const singleReferenceTag = (1 << 3) | wireVarint;
+const singleReferenceTag = (1 << 3) | WIRE_TYPE_VARINT;
 
 interface DecodeContext {
   readonly version: 1 | 2;
@@ -127,9 +132,10 @@ function sampleText(
   let value = 0;
   let time = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === ((2 << 3) | wireVarint)) time = reader.varint();
+    if (tag === ((2 << 3) | WIRE_TYPE_VARINT)) time = reader.varint();
     else reader.skip(tag);
-    if (tag === ((1 << 3) | wireFixed64)) value = asBuffer(sample).readDoubleLE(reader.at - 8);
+    if (tag === ((1 << 3) | WIRE_TYPE_FIXED64))
+      value = asBuffer(sample).readDoubleLE(reader.at - 8);
   }
   if (Number.isFinite(value)) return `value=${Object.is(value, -0) ? "-0" : value} ${time}`;
   if (isStaleMarker(sample)) return `stale=true ${time}`;

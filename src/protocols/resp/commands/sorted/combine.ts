@@ -14,15 +14,15 @@ import { numKeysSpec } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { defineCommands, firstKey, integerAt, isKeyword, keyAt } from "../arguments.ts";
-import { cardinalityLimit, countUpTo } from "../member-arguments.ts";
+import { defineCommands, firstKeyPositions, integerAt, isKeyword, keyAt } from "../arguments.ts";
+import { parseCardinalityLimit, countUpTo } from "../member-arguments.ts";
 import { writeScoredMembers } from "./replies.ts";
 
 const reads = { arity: -3, flags: ["readonly", "movablekeys"], ...numKeysSpec(1) } as const;
 const stores = {
   arity: -4,
   flags: ["write", "denyoom", "movablekeys"],
-  keys: firstKey,
+  keys: firstKeyPositions,
   ...numKeysSpec(2, [0]),
 } as const;
 
@@ -98,7 +98,7 @@ function storing(operation: SetOperation): CommandHandler {
 
 function zintercard({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const sources = sourcesOf(session.view(), session.keys(), { name: "zintercard", args });
-  const limit = cardinalityLimit(args, 1 + sources.length);
+  const limit = parseCardinalityLimit(args, 1 + sources.length);
   reply.integer(countUpTo(combineUnordered({ operation: "inter", sources }), limit));
 }
 

@@ -9,7 +9,7 @@ import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   isKeyword,
   keyAt,
   keysFrom,
@@ -18,12 +18,12 @@ import {
   fastRemoveFlags,
   fastWriteFlags,
 } from "../arguments.ts";
-import { checkedSampleCount, parseSampleCount } from "../member-arguments.ts";
+import { validateSampleCount, parseSampleCount } from "../member-arguments.ts";
 import { collectIfAllShort, scanElements, SINGLE_PAGE_ELEMENTS_MAX } from "../scan.ts";
 import { readSortedSetArgument, writeScoredMembers, writeScore } from "./replies.ts";
 
 export const sortedMemberCommands = defineCommands(
-  { group: "sorted-set", keys: firstKey },
+  { group: "sorted-set", keys: firstKeyPositions },
   {
     zadd: {
       arity: -4,
@@ -187,7 +187,7 @@ function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWr
   const count = args.length > 1 ? parseSampleCount(args, "WITHSCORES") : 1;
   const { random } = client.session;
   const entries =
-    readSortedSetArgument(client, args)?.sample(checkedSampleCount(count), random) ?? [];
+    readSortedSetArgument(client, args)?.sample(validateSampleCount(count), random) ?? [];
   if (args.length > 1) writeScoredMembers(reply, entries, args.length === 3);
   else if (entries[0] === undefined) reply.null();
   else reply.binary(entries[0].member);

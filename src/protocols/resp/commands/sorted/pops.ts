@@ -10,18 +10,18 @@ import { syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   isKeyword,
   keyAt,
   keysFrom,
   fastRemoveFlags,
 } from "../arguments.ts";
 import { firstResult, replyOrBlock, timeoutAt } from "../blocking.ts";
-import { multiPopArguments, parsePopCount } from "../member-arguments.ts";
+import { parseMultiPopArguments, parsePopCount } from "../member-arguments.ts";
 import { writeScoredMembers, writeScoredMember } from "./replies.ts";
 
 const type = keyTypes.zset;
-const plain = { arity: -2, flags: fastRemoveFlags, keys: firstKey, since: "5.0.0" };
+const plain = { arity: -2, flags: fastRemoveFlags, keys: firstKeyPositions, since: "5.0.0" };
 const blocking = {
   arity: -3,
   flags: ["write", "noscript", "blocking", "fast"],
@@ -101,7 +101,7 @@ function bpop(end: SortedSetPopRequest["end"]): CommandHandler {
 }
 
 function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const { keys, end, count } = multiPopArguments(args, endAt);
+  const { keys, end, count } = parseMultiPopArguments(args, endAt);
   return {
     keys,
     attempt: (key: Key) => popFrom(client, { key, end, count }),

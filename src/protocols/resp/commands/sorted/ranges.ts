@@ -19,8 +19,8 @@ import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   defineCommands,
-  firstKey,
-  firstTwoKeys,
+  firstKeyPositions,
+  firstTwoKeyPositions,
   integerAt,
   isKeyword,
   keyAt,
@@ -32,7 +32,7 @@ import {
 import { readSortedSetArgument, writeScoredMembers } from "./replies.ts";
 
 export const sortedRangeCommands = defineCommands(
-  { group: "sorted-set", keys: firstKey },
+  { group: "sorted-set", keys: firstKeyPositions },
   {
     zrange: {
       arity: -4,
@@ -81,7 +81,7 @@ export const sortedRangeCommands = defineCommands(
       flags: slowWriteFlags,
       since: "6.2.0",
       summary: "Stores a range of members",
-      keys: firstTwoKeys,
+      keys: firstTwoKeyPositions,
       run: zrangestore,
     },
     zcount: {

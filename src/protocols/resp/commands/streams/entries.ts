@@ -18,7 +18,7 @@ import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   integerAt,
   isKeyword,
   keyAt,
@@ -43,7 +43,7 @@ import {
 const TRIMMED_BLOCKS_MAX = 100;
 
 export const streamEntryCommands = defineCommands(
-  { group: "stream", keys: firstKey, since: "5.0.0" },
+  { group: "stream", keys: firstKeyPositions, since: "5.0.0" },
   {
     xadd: {
       arity: -5,

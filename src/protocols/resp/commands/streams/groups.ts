@@ -6,7 +6,7 @@ import type { Transaction } from "../../../../shard/transaction.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { tooManyArguments, withSubcommands } from "../../subcommands.ts";
+import { tooManyArgumentsError, withSubcommands } from "../../subcommands.ts";
 import type { Subcommands } from "../../subcommands.ts";
 import { defineCommands, isKeyword, keyAt, slowRemoveFlags, slowWriteFlags } from "../arguments.ts";
 import {
@@ -123,7 +123,7 @@ function parseOptions(args: readonly Buffer[], name: "create" | "setid") {
         throw new ReplyError("ERR value for ENTRIESREAD must be positive or -1");
       }
     } else if (name === "create" && isKeyword(args[at], "MKSTREAM")) options.makesStream = true;
-    else throw tooManyArguments("xgroup", name);
+    else throw tooManyArgumentsError("xgroup", name);
   }
   return options;
 }

@@ -14,7 +14,7 @@ import type { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyFields, ReplyValue } from "../../reply-writer.ts";
-import { tooManyArguments, withSubcommands } from "../../subcommands.ts";
+import { tooManyArgumentsError, withSubcommands } from "../../subcommands.ts";
 import { defineCommands, integerAt, isKeyword, keyAt, slowReadFlags } from "../arguments.ts";
 import { streamEntryReply, requireGroup, readStream } from "./stream-arguments.ts";
 
@@ -75,7 +75,7 @@ function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
 function fullCount(args: readonly Buffer[]): number {
   const hasCount = args.length === 4 && isKeyword(args[2], "COUNT");
   const isValid = isKeyword(args[1], "FULL") && (hasCount || args.length === 2);
-  if (!isValid) throw tooManyArguments("xinfo", "stream");
+  if (!isValid) throw tooManyArgumentsError("xinfo", "stream");
   const count = hasCount ? integerAt(args, 3) : FULL_COUNT;
   return count < 0 ? FULL_COUNT : count || Number.POSITIVE_INFINITY;
 }

@@ -17,7 +17,7 @@ import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   defineCommands,
-  firstKey,
+  firstKeyPositions,
   integerAt,
   integerAtLeast,
   isKeyword,
@@ -42,7 +42,7 @@ const CLAIM_COUNT = 100;
 const CLAIM_COUNT_MAX = 2 ** 59;
 
 export const streamPendingCommands = defineCommands(
-  { group: "stream", keys: firstKey, since: "5.0.0" },
+  { group: "stream", keys: firstKeyPositions, since: "5.0.0" },
   {
     xack: { arity: -4, flags: fastRemoveFlags, summary: "Acknowledges pending entries", run: xack },
     xpending: {

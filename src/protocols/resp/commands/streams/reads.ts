@@ -20,7 +20,7 @@ import {
   keyAt,
   keywordAt,
 } from "../arguments.ts";
-import { checkedTimeout, waitForKeys } from "../blocking.ts";
+import { validateBlockTimeout, waitForKeys } from "../blocking.ts";
 import {
   changeStream,
   cappedIntegerAt,
@@ -122,7 +122,7 @@ function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean
     at += optionArguments.get(word) ?? args.length;
     if (at >= args.length) break;
     if (word === "BLOCK")
-      options.timeoutMs = checkedTimeout(cappedIntegerAt(args, at, errors.timeout));
+      options.timeoutMs = validateBlockTimeout(cappedIntegerAt(args, at, errors.timeout));
     else if (word === "COUNT") options.count = Math.max(0, integerAt(args, at));
     else if (!hasGroup) {
       const text = `The ${word} option is only supported by XREADGROUP. You called XREAD instead.`;
