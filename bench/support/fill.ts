@@ -1,5 +1,5 @@
 /** Fills a server with data of each kind, as its usual clients would. */
-import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import { runInfluxQuery } from "../../src/cli/transfer/series-schema.ts";
 import { TransferHttpClient } from "../../src/cli/transfer/transfer-http-client.ts";
 import { connect } from "../../src/client/connect.ts";

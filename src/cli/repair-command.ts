@@ -26,7 +26,7 @@ export async function repairDirectory(dataDir: string, acceptLoss: boolean): Pro
   const [{ repairData }, node, { createRepairDependencies: realParts }] = await Promise.all([
     import("./repair/repair-data.ts"),
     import("./repair/repair-node.ts"),
-    import("./repair/real-parts.ts"),
+    import("./repair/repair-dependencies.ts"),
   ]);
   const parts = realParts();
   const run = (await isShardedNode(parts.disk, dataDir)) ? node.repairNode : repairData;
@@ -40,7 +40,7 @@ async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
     let lines = print(report, acceptLoss);
     if (report.lost.length > 0 && !acceptLoss) return exitCodes.fault;
     const { repairDuplicateIds } = await import("./repair/repair-duplicate-ids.ts");
-    const { createRepairDependencies: realParts } = await import("./repair/real-parts.ts");
+    const { createRepairDependencies: realParts } = await import("./repair/repair-dependencies.ts");
     const repaired = await repairDuplicateIds(dataDir, realParts());
     lines += print({ repaired, lost: [] }, acceptLoss);
     if (lines === 0) process.stdout.write("Nothing to repair\n");

@@ -27,7 +27,8 @@ async function serve(sources: SettingSources, launch: LaunchOptions | undefined)
   try {
     const read = (): SettingValues => rereadSettings(sources).values;
     const loadParts = async () => {
-      const { createServerDependencies: serverParts } = await import("../server/server-parts.ts");
+      const { createServerDependencies: serverParts } =
+        await import("../server/server-dependencies.ts");
       return { ...serverParts(), consoleFolder, leaseProgram };
     };
     if (process.env[shardEnvironmentVariable] !== undefined) {

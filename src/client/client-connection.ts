@@ -1,6 +1,6 @@
 /**
  * Sets up a client's connection: the gRPC channel options, the credentials and the direct routes to
- * shards. remote-calls.ts makes the calls.
+ * shards. rpc-client.ts makes the calls.
  */
 import { Client, Metadata } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
@@ -14,7 +14,7 @@ import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { Credentials } from "./credentials.ts";
 import { envelopeChannelOf, EnvelopeChannel } from "./envelope-channel.ts";
 import type { ClientExchange } from "./exchange.ts";
-import { DirectRoutes } from "./owner-routes.ts";
+import { DirectRoutes } from "./direct-routes.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import { createChannelTls, explainTlsFailure } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";

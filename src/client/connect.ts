@@ -30,7 +30,7 @@ import { awaitWithTimeout } from "../ports/sleep.ts";
 import { AckStreamPool } from "./remote-acks.ts";
 import { ConnectionLossReporter } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
-import { RpcClient } from "./remote-calls.ts";
+import { RpcClient } from "./rpc-client.ts";
 import {
   homeNamespace,
   createRemoteKeysAndMap,

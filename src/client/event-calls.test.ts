@@ -7,7 +7,7 @@ import type { ResultsApi } from "../engine/events/results-api.ts";
 import { connect } from "./connect.ts";
 import { createEventCalls } from "./event-calls.ts";
 import type { EventCalls } from "./event-calls.ts";
-import { RpcClient } from "./remote-calls.ts";
+import { RpcClient } from "./rpc-client.ts";
 
 const hello = { topic: "t", id: "a", at: 5, payload: Buffer.from("Hello"), meta: { k: "v" } };
 const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };

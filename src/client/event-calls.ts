@@ -55,7 +55,7 @@ import type {
   SchedulerStatusMessage,
 } from "../protocols/grpc/messages/messages.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { createRemoteOperation } from "./remote-data.ts";
 
 /**

@@ -10,7 +10,7 @@ import type { Clock } from "../ports/clock.ts";
 import { isTracing } from "../ports/tracing.ts";
 import { isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { PublishEachResponse, PublishResponse } from "../protocols/grpc/messages/messages.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { isUnavailableError } from "./retries.ts";
 
 const EVENTS_MAX = 250;

@@ -9,7 +9,7 @@
  * the next server.
  */
 import type { Clock } from "../ports/clock.ts";
-import { TransactionLimiter } from "../engine/library/transaction-slots.ts";
+import { TransactionLimiter } from "../engine/library/transaction-limiter.ts";
 import { isClientActive, RedisConnection } from "./redis-connection.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
 import type { ConnectionProvider } from "../engine/library/run-transaction.ts";

@@ -8,7 +8,7 @@
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
-import { TransactionCallTracker } from "../engine/library/awaited-calls.ts";
+import { TransactionCallTracker } from "../engine/library/transaction-call-tracker.ts";
 import { isNotLeaderReply } from "../engine/library/run-transaction.ts";
 import type {
   TransactionAttempt,

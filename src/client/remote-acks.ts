@@ -11,7 +11,7 @@ import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-st
 import type { AckResponse } from "../protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
 import { envelopeChannelOf } from "./envelope-channel.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { isNotLeaderError } from "./retries.ts";
 
 /**

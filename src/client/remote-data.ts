@@ -25,7 +25,7 @@ import type { Clock } from "../ports/clock.ts";
 import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { watchMap } from "./watch-map.ts";
 
 /**

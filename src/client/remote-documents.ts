@@ -18,7 +18,7 @@ import type {
   DataValueMessage,
   DocumentsPartMessage,
 } from "../protocols/grpc/messages/messages.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { createResumableStream } from "./resumable-stream.ts";
 
 /** The open watches of a connection, which are ended when the connection closes. */

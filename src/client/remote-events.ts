@@ -25,7 +25,7 @@ import type {
 import { encodePublish, eventValidationError } from "./encode-publish.ts";
 import { createEventCalls, errorFromResponse, throwIfFailed } from "./event-calls.ts";
 import { PublishMerger } from "./publish-merger.ts";
-import type { CallOptions, RpcClient } from "./remote-calls.ts";
+import type { CallOptions, RpcClient } from "./rpc-client.ts";
 import { replayRemote } from "./remote-replay.ts";
 import { createResultPoller } from "./remote-result.ts";
 

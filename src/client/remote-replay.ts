@@ -10,7 +10,7 @@ import type { ReplayOptions, StoredEvent } from "../engine/events/events-api.ts"
 import { eventFromMessage } from "../protocols/grpc/messages/convert-messages.ts";
 import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { ReplayEventMessage } from "../protocols/grpc/messages/messages.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 
 export async function* replayRemote(
   calls: RpcClient,

@@ -10,7 +10,7 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { isUnavailableError } from "./retries.ts";
 
 /**

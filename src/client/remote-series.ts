@@ -25,7 +25,7 @@ import type {
   StreamSeriesPartMessage,
   WriteSeriesResponse,
 } from "../protocols/grpc/messages/series-types.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { createResumableStream } from "./resumable-stream.ts";
 
 export function createRemoteSeries(calls: RpcClient): SeriesSource {

@@ -16,7 +16,7 @@ import { encodeDelivery } from "../protocols/grpc/messages/encode-delivery.ts";
 import { connect } from "./connect.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { AckStream } from "./remote-acks.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 
 async function remote(t: TestContext, options: ConnectOptions = {}) {

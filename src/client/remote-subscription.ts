@@ -32,7 +32,7 @@ import type { ConnectionLossReporter } from "./connection-warnings.ts";
 import { decodeSingleDelivery } from "./decode-delivery.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { AckStream } from "./remote-acks.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { RemoteEvent } from "./remote-event.ts";
 
 /** The delay before resubscribing. After a restart, it adds to the connection's reconnect delay. */

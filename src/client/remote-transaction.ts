@@ -7,7 +7,7 @@ import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { stringifyIfNumber, stringifyNumberValues } from "../base/number-text.ts";
-import { checkBatchEventCount } from "../engine/events/batch-parts.ts";
+import { checkBatchEventCount } from "../engine/events/batch-splitting.ts";
 import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
 import type { UncheckedTransactionApi } from "../engine/library/async-transaction.ts";
@@ -24,11 +24,11 @@ import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-st
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import { oversizedRequestMessage } from "./enveloped-call.ts";
 import { encodePublish, eventValidationError, metaWithTraceContext } from "./encode-publish.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { createTransactionDocumentSource } from "./remote-documents.ts";
 import { homeNamespace, createRemoteKeysAndMap } from "./remote-data.ts";
 import { isNotLeaderError } from "./retries.ts";
-import { TransactionCallTracker } from "../engine/library/awaited-calls.ts";
+import { TransactionCallTracker } from "../engine/library/transaction-call-tracker.ts";
 import type {
   CoreTransaction,
   RemoteTransactionEvents,

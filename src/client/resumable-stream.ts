@@ -1,7 +1,7 @@
 /** Wraps a response stream so that it reopens after a lost connection, if retries are enabled. */
 import { isCronosError } from "../base/errors.ts";
 import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 
 export interface StreamCall {
   next(): Promise<IteratorResult<object>>;

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isCronosError } from "../base/errors.ts";
 import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import type { RpcClient } from "./remote-calls.ts";
+import type { RpcClient } from "./rpc-client.ts";
 import { isUnavailableError } from "./retries.ts";
 
 export async function watchMap(

@@ -8,7 +8,7 @@ import type { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { Follower } from "../shard/follower.ts";
-import type { FollowerPauser } from "./apply-gate.ts";
+import type { FollowerPauser } from "./follower-pauser.ts";
 import type { FollowerServers } from "./follower-servers.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { NodeRows } from "./node-rows.ts";

@@ -11,7 +11,7 @@ import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { findSuccessor } from "./find-successor.ts";
 import type { LeaderLease } from "./leader-lease.ts";
-import type { LogRetentionTracker } from "./log-holds.ts";
+import type { LogRetentionTracker } from "./log-retention.ts";
 import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions, LeaderServices } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";

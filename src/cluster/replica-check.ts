@@ -1,7 +1,7 @@
 /**
  * Compares the rows of all nodes as of the same record, one key range at a time. The leader pauses
- * the followers (apply-gate.ts), hashes a range at its own newest record, and asks them to hash it
- * when they reach that record. Nothing is written.
+ * the followers (follower-pauser.ts), hashes a range at its own newest record, and asks them to
+ * hash it when they reach that record. Nothing is written.
  *
  * A node whose hash disagrees with the majority is reported as differing until it has matched for a
  * whole pass over the keys. Without a majority, the leader's hash decides.
@@ -12,7 +12,7 @@ import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import type { ReadView } from "../store/base-tree.ts";
-import { FollowerPauser } from "./apply-gate.ts";
+import { FollowerPauser } from "./follower-pauser.ts";
 import type { ClusterMembers } from "./members.ts";
 import { sendNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";

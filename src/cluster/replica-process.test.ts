@@ -6,7 +6,7 @@ import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { LogRetentionHandle, StoreFileChunks } from "./log-holds.ts";
+import type { LogRetentionHandle, StoreFileChunks } from "./log-retention.ts";
 import { ReplicaProcess } from "./replica-process.ts";
 import type { ReplicaProcessDependencies } from "./replica-process.ts";
 

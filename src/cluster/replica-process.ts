@@ -23,7 +23,7 @@ import { lacksRows } from "./cluster-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { LeaderNetwork } from "./leader-network.ts";
 import type { LinksDependencies } from "./links.ts";
-import type { AppliedIndexRange, LogRetentionHandle, StoreFileChunks } from "./log-holds.ts";
+import type { AppliedIndexRange, LogRetentionHandle, StoreFileChunks } from "./log-retention.ts";
 import type { PeerMessaging } from "./peers.ts";
 import type { RangeComparison, ReplicaCheck } from "./replica-check.ts";
 import { ReplicaProgress } from "./replica-progress.ts";

@@ -19,7 +19,10 @@ import type { SeriesApiKeys } from "./series/access/series-keys.ts";
 import type { SeriesUsers } from "./series/access/series-users.ts";
 import type { Users } from "./auth/users.ts";
 import type { AdminService } from "./admin/admin-service.ts";
-import type { EngineDependencies, FollowerEngineDependencies } from "./parts/engine-parts.ts";
+import type {
+  EngineDependencies,
+  FollowerEngineDependencies,
+} from "./parts/engine-dependencies.ts";
 import type { DocumentBindings } from "./documents/bindings/document-bindings.ts";
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
@@ -66,7 +69,10 @@ import { EngineServices } from "./parts/engine-services.ts";
 import { openFollowerShard, startShard } from "./parts/start-shard.ts";
 import type { StartedShard } from "./parts/start-shard.ts";
 
-export type { EngineDependencies, FollowerEngineDependencies } from "./parts/engine-parts.ts";
+export type {
+  EngineDependencies,
+  FollowerEngineDependencies,
+} from "./parts/engine-dependencies.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
 export type RefreshScope = "keys" | "logins" | "all";

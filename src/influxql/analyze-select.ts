@@ -37,7 +37,7 @@ export function listResultGroups(
 
 /**
  * Returns the GROUP BY time windows whose results depend on the given groups' points in a time
- * span, including neighboring windows (see seams.ts).
+ * span, including neighboring windows (see window-dependencies.ts).
  */
 export function findAffectedWindows(
   statement: SelectStatement,

@@ -1,7 +1,7 @@
 /**
  * Parses the clauses that several statements share, such as WHERE, GROUP BY, ORDER BY and LIMIT.
  */
-import { REDACTED_TEXT } from "../base/masked-url.ts";
+import { REDACTED_TEXT } from "../base/redact-url.ts";
 import type { Expression, SortField, TagKeyFilter } from "./ast.ts";
 import { parseDuration } from "./duration.ts";
 import {

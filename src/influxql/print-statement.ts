@@ -3,7 +3,7 @@
  * output parses back to the same tree, except that passwords are always redacted.
  */
 import { unreachable } from "../base/assert.ts";
-import { redactUrlSecrets, REDACTED_TEXT } from "../base/masked-url.ts";
+import { redactUrlSecrets, REDACTED_TEXT } from "../base/redact-url.ts";
 import type {
   AlterStatement,
   CreateContinuousQuery,

@@ -29,7 +29,10 @@ export interface SeriesChunk {
 /** A series of a result, without its rows. */
 export type GroupNameAndTags = Pick<SeriesChunk, "name" | "tags">;
 
-/** A time span to compute so that its rows match those of a query over all time (see seams.ts). */
+/**
+ * A time span to compute so that its rows match those of a query over all time (see
+ * window-dependencies.ts).
+ */
 export interface IncrementalTimeSpan {
   /** The bounds of the span, which must be window boundaries. `to` is exclusive. */
   readonly from: bigint;
@@ -72,7 +75,7 @@ export interface SelectContext {
   readonly wants?: ((group: GroupNameAndTags) => boolean) | undefined;
   /**
    * The time span that a GROUP BY time query computes, reading neighboring windows as needed (see
-   * seams.ts). If omitted, its condition sets the range.
+   * window-dependencies.ts). If omitted, its condition sets the range.
    */
   readonly seamless?: IncrementalTimeSpan | undefined;
   /** Cancels the query, which then fails with the signal's reason. */

@@ -2,7 +2,7 @@
  * Supplies the tokens of a query to the parser, which can push back up to three of them. It also
  * substitutes bound parameters and creates the errors for unexpected tokens.
  */
-import { redactUrlSecrets } from "../base/masked-url.ts";
+import { redactUrlSecrets } from "../base/redact-url.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { bindParameters } from "./bind-parameters.ts";
 import type { BoundValue, QueryParameters } from "./bind-parameters.ts";

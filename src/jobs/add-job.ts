@@ -3,7 +3,7 @@ import { must } from "../base/assert.ts";
 import { invalidArgument } from "../base/invalid-argument.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import { checkShape, listOf } from "../engine/common/shape.ts";
-import { checkBatchEventCount } from "../engine/events/batch-parts.ts";
+import { checkBatchEventCount } from "../engine/events/batch-splitting.ts";
 import { checkIdFormat } from "../engine/events/batch-queries.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/publish-api.ts";
 import { hasReplaceOption } from "../engine/events/publish-options.ts";

@@ -2,7 +2,7 @@
 import { invalidArgument } from "../base/invalid-argument.ts";
 import { checkShape, objectWithFields, optional, nonEmptyText } from "../engine/common/shape.ts";
 import type { Job, JobOptions } from "../engine/library/jobs-api.ts";
-import { retryPolicy } from "../engine/operations/event-arguments.ts";
+import { retryPolicy } from "../engine/operations/event-argument-shapes.ts";
 import { checkTopicName } from "../models/events/topics/catalog.ts";
 import { callOptionsShape, schemaShape } from "./job-arguments.ts";
 

@@ -16,7 +16,7 @@ import {
   batchFailureMode,
   replaceOptions,
   retryPolicy,
-} from "../engine/operations/event-arguments.ts";
+} from "../engine/operations/event-argument-shapes.ts";
 import { fieldOf } from "../engine/operations/operation.ts";
 
 function definedBy(definer: string, method: string): Shape {

@@ -13,8 +13,8 @@ import { JobRun } from "./job-run.ts";
 import type { JobStore } from "./job-store.ts";
 import { andThen } from "./job-store.ts";
 import { parseHandlerInput, payloadText, resultToJson } from "./json-values.ts";
-import type { WorkerWithSetupOptions } from "./prepared-worker.ts";
-import { startWorkerWithSetup } from "./prepared-worker.ts";
+import type { WorkerWithSetupOptions } from "./worker-with-setup.ts";
+import { startWorkerWithSetup } from "./worker-with-setup.ts";
 
 /** The maximum concurrency that events.work() allows. */
 const JOBS_IN_PROGRESS_MAX = 10_000;

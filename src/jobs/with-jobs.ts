@@ -5,7 +5,7 @@ import type {
   CoreTransaction,
   RemoteTransaction,
 } from "../engine/library/async-transaction-api.ts";
-import { TransactionCallTracker } from "../engine/library/awaited-calls.ts";
+import { TransactionCallTracker } from "../engine/library/transaction-call-tracker.ts";
 import {
   withDatabaseArgumentChecks,
   createCheckedTransact,
@@ -17,10 +17,10 @@ import type {
   DatabaseClock,
   TransactionScope,
 } from "../engine/library/database-api.ts";
-import type { TransactVariants } from "../engine/library/either-transact.ts";
-import { createTransactDispatcher } from "../engine/library/either-transact.ts";
+import type { TransactVariants } from "../engine/library/transact-dispatcher.ts";
+import { createTransactDispatcher } from "../engine/library/transact-dispatcher.ts";
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
-import { isInAsyncTransaction } from "../engine/library/transaction-slots.ts";
+import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
 import { addBatch, addJob } from "./add-job.ts";
 import type { JobStore, JobTransaction } from "./job-store.ts";
 import { createJobsApi } from "./jobs.ts";

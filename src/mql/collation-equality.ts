@@ -24,7 +24,7 @@ import {
 import { collatorOf, withoutSpace } from "./collation-order.ts";
 import type { CollationLevel, Sensitivity } from "./collation-order.ts";
 import { transformInPieces, foldInPieces, FOLD_PIECE_LENGTH } from "./collation-pieces.ts";
-import { CollationUnitSplitter } from "./collation-speller.ts";
+import { CollationUnitSplitter } from "./collation-unit-splitter.ts";
 import type { Collation } from "./collation.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";

@@ -3,9 +3,9 @@
  * form.
  *
  * A string is split into clusters, which are characters and contractions, and each cluster is
- * replaced by its collation units (collation-speller.ts). The collator then verifies that the units
- * are equal to the string. If they are not, the string is split again with a more thorough method.
- * If that fails too, the string is stored unfolded.
+ * replaced by its collation units (collation-unit-splitter.ts). The collator then verifies that the
+ * units are equal to the string. If they are not, the string is split again with a more thorough
+ * method. If that fails too, the string is stored unfolded.
  *
  *   a unit of one character       the character
  *   a contraction or a number     01, its characters, 02
@@ -18,7 +18,7 @@
 import type { StringComparator } from "../bson/compare.ts";
 import { IGNORABLE_SEPARATOR } from "./collation-characters.ts";
 import { isContractionPair, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
-import type { CollationUnitSplitter } from "./collation-speller.ts";
+import type { CollationUnitSplitter } from "./collation-unit-splitter.ts";
 import { codeUnitsOf, TextBuilder } from "./text-builder.ts";
 
 /**

@@ -13,7 +13,7 @@ import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import { ClientPause } from "./client-pause.ts";
-import { RateMeter } from "./resp/command-rate.ts";
+import { RateMeter } from "./resp/rate-meter.ts";
 import { CommandStats } from "./resp/command-stats.ts";
 import { LatencyMonitor } from "./resp/latency-monitor.ts";
 import { Monitors } from "./resp/monitors.ts";

@@ -8,7 +8,7 @@ import { openPort } from "../protocols/open-port.ts";
 import { ClusterServer } from "./cluster-server.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { buildServerConfig } from "./config/server-config.ts";
-import { createServerDependencies } from "./server-parts.ts";
+import { createServerDependencies } from "./server-dependencies.ts";
 
 test("ClusterServer releases its ports if NATS is unreachable", async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "cronosdb-server-"));

@@ -13,8 +13,8 @@
  * written to the base tree; and the flush itself, which copies the pages that it changes. The base
  * tree's file never shrinks, so its free pages count as free space.
  *
- * Pages that snapshots pin cannot be reused (held-snapshots.ts). Before pinned pages can use up the
- * reserve, the snapshot that pins the most is aborted, even in the middle of a flush.
+ * Pages that snapshots pin cannot be reused (snapshot-tracker.ts). Before pinned pages can use up
+ * the reserve, the snapshot that pins the most is aborted, even in the middle of a flush.
  *
  * A write only decrements a budget. The disk is measured again when the budget is spent. Because
  * other programs may write to the disk, it is also measured every CHECK_INTERVAL_MS while there are
@@ -23,7 +23,7 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { BaseTree } from "../store/base-tree.ts";
-import type { SnapshotTracker } from "./held-snapshots.ts";
+import type { SnapshotTracker } from "./snapshot-tracker.ts";
 
 /** The reserve and the free space of the disk that holds the log and the base tree. */
 export interface DiskSpace {

@@ -9,7 +9,7 @@ import type { Clock } from "../ports/clock.ts";
 import type { Store } from "../store/store.ts";
 import { CommitHistory } from "./commit-history.ts";
 import type { GroupCommit } from "./group-commit.ts";
-import type { SnapshotTracker } from "./held-snapshots.ts";
+import type { SnapshotTracker } from "./snapshot-tracker.ts";
 import { InteractiveTransaction } from "./interactive.ts";
 import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import { lostReadsError } from "./transaction-reads.ts";

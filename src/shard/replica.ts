@@ -8,7 +8,7 @@
 import type { LogIndex } from "../base/ids.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { Store } from "../store/store.ts";
-import { MemtableFreezePolicy } from "./freeze-rule.ts";
+import { MemtableFreezePolicy } from "./freeze-policy.ts";
 
 export interface Replica {
   readonly base: BaseTree;

@@ -3,7 +3,7 @@
  * memtables, and connects the flusher with the disk reserve and the open snapshots.
  *
  * Memory use consists of the memtables, at most MEMORY_FACTOR_MAX times memtableBytesMax, and the
- * record buffers that hold their values (freeze-rule.ts). Interactive transactions and the commit
+ * record buffers that hold their values (freeze-policy.ts). Interactive transactions and the commit
  * history have their own limits. A caller that awaits Shard.backpressure() before writing is slowed
  * down before it would be rejected.
  */
@@ -12,7 +12,7 @@ import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store, StoreSavepoint } from "../store/store.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { Flusher } from "./flusher.ts";
-import { SnapshotTracker } from "./held-snapshots.ts";
+import { SnapshotTracker } from "./snapshot-tracker.ts";
 import type { Replica } from "./replica.ts";
 import { memoryFullError } from "./shard-errors.ts";
 import type { ShardOptions } from "./shard-options.ts";

@@ -30,7 +30,7 @@ import { GroupCommit } from "./group-commit.ts";
 import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import { LongWriteTracker } from "./long-writes.ts";
-import { DurableRecordFeed } from "./observer.ts";
+import { DurableRecordFeed } from "./durable-record-feed.ts";
 import { OpenTransactions } from "./open-transactions.ts";
 import { Operation } from "./operation.ts";
 import { replay } from "./replay.ts";
@@ -344,7 +344,7 @@ export class Shard {
 
   /**
    * Returns a snapshot of the durable state. It is valid until it is released, or aborted for
-   * pinning too much (held-snapshots.ts). Throws CLOSED after close(). Unless `mayBeOld` allows
+   * pinning too much (snapshot-tracker.ts). Throws CLOSED after close(). Unless `mayBeOld` allows
    * stale data, throws UNAVAILABLE if another node may be the leader.
    */
   snapshot(mayBeOld = false): Snapshot {

@@ -5,7 +5,7 @@
  *
  * If the commit history no longer goes back to the snapshot, catchUp() compares the read rows with
  * the newest state and switches to that state. advanceSnapshot() does this in the background while
- * the transaction is in use, because old snapshots pin disk space (held-snapshots.ts).
+ * the transaction is in use, because old snapshots pin disk space (snapshot-tracker.ts).
  * advanceSnapshot() requires every read row to be unchanged, even rows that commit() would check
  * only in part or not at all.
  */

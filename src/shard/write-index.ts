@@ -5,7 +5,7 @@
  */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone } from "../store/base-tree.ts";
-import { TombstoneGaps } from "../store/gaps.ts";
+import { TombstoneGaps } from "../store/tombstone-gaps.ts";
 import type { LayerImage } from "../store/layer-image.ts";
 import type { EntrySource } from "../store/merged-rows.ts";
 import { OrderedTree, TreeCursor, treeFloor, treeGet } from "../store/ordered-tree.ts";
@@ -23,8 +23,9 @@ export class WriteIndex {
   #writes = 0;
 
   /**
-   * `keepsGaps` makes scans remember ranges of deleted rows and skip them later (see gaps.ts). It
-   * may be true only if the underlying rows do not change during the transaction.
+   * `keepsGaps` makes scans remember ranges of deleted rows and skip them later (see
+   * tombstone-gaps.ts). It may be true only if the underlying rows do not change during the
+   * transaction.
    */
   constructor(keepsGaps: boolean) {
     this.#keepsGaps = keepsGaps;

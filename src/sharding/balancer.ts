@@ -178,7 +178,10 @@ export class Balancer {
     await this.#store(map.settled());
   }
 
-  /** Stores the slot map. All processes adopt it when the record commits (see meta-copy.ts). */
+  /**
+   * Stores the slot map. All processes adopt it when the record commits (see
+   * meta-row-replicator.ts).
+   */
   #store(map: SlotMap): Promise<void> {
     return this.#own.shard.execute((tx) => {
       tx.useReserve();

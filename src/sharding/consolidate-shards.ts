@@ -25,7 +25,7 @@ import {
   removeDrainedShards,
 } from "../engine/open/shard-directories.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { duplicateIdsError, findConfirmedDuplicateIds } from "./documents/settled-duplicates.ts";
+import { duplicateIdsError, findConfirmedDuplicateIds } from "./documents/confirmed-duplicates.ts";
 import { withShardCount, withoutCluster } from "./placement/plan.ts";
 import {
   checkUnsharded,

@@ -1,7 +1,7 @@
 /** The read interface of an in-memory layer above the base tree. See layered-view.ts. */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone } from "./base-tree.ts";
-import type { TombstoneGaps } from "./gaps.ts";
+import type { TombstoneGaps } from "./tombstone-gaps.ts";
 import type { EntrySource } from "./merged-rows.ts";
 import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 

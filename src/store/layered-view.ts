@@ -7,12 +7,12 @@
  *
  * The newest layer that has a key wins. A scan merges one cursor per layer. Each cursor skips the
  * ranges that newer layers have deleted, so a long deleted range costs one seek. So does a sequence
- * of tombstones after the first scan over it (gaps.ts).
+ * of tombstones after the first scan over it (tombstone-gaps.ts).
  */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone, RangeOptions, ReadView, Row } from "./base-tree.ts";
 import { copyRowIfBorrowed } from "./borrowed-row.ts";
-import { GAP_TOMBSTONES_MIN } from "./gaps.ts";
+import { GAP_TOMBSTONES_MIN } from "./tombstone-gaps.ts";
 import type { LayerImage } from "./layer-image.ts";
 import { keyRangeContains, MergedRows, RangeDeletionFilter } from "./merged-rows.ts";
 import type { EntrySource, TombstoneObserver } from "./merged-rows.ts";
@@ -126,7 +126,7 @@ class BaseSource implements EntrySource {
 
 /**
  * Opens the cursors of one scan, and records long runs of tombstones so that later scans can skip
- * them (gaps.ts).
+ * them (tombstone-gaps.ts).
  */
 class LayeredScan implements TombstoneObserver {
   readonly #view: LayeredView;

@@ -4,7 +4,7 @@ import { existsSync, readdirSync } from "node:fs";
 import type { ClusterStatus } from "../../src/cli/cluster/remote-cluster.ts";
 import { openRedis } from "../../src/cli/transfer/redis-links.ts";
 import type { RespReply } from "../../src/cli/reply-reader.ts";
-import type { RespCommand } from "../../src/cli/transfer/resp-link.ts";
+import type { RespCommand } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { until } from "../support/until.ts";
 import { LocalCompose, password } from "./local-compose.ts";

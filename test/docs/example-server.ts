@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { RunningSettings } from "../../src/server/running-settings.ts";
-import { createServerDependencies } from "../../src/server/server-parts.ts";
+import { createServerDependencies } from "../../src/server/server-dependencies.ts";
 import { Server } from "../../src/server/server.ts";
 import type { RunnableBlock } from "./runnable-blocks.ts";
 

@@ -8,7 +8,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { must } from "../../src/base/assert.ts";
 import { backupToFile } from "../../src/cli/backup/make-backup.ts";
 import { verifyBackupFiles, restoreBackupFiles } from "../../src/cli/backup/restore-file.ts";
-import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../support/sharded-topics.ts";
-import { RpcClient } from "../../src/client/remote-calls.ts";
+import { RpcClient } from "../../src/client/rpc-client.ts";
 import { fieldOf } from "../../src/engine/operations/operation.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenGrpc } from "../../src/protocols/grpc/listen.ts";

@@ -6,7 +6,7 @@ import { AckStream } from "../../src/client/remote-acks.ts";
 import type { AckMessage } from "../../src/client/remote-acks.ts";
 import { decodeSingleDelivery } from "../../src/client/decode-delivery.ts";
 import type { SingleDelivery } from "../../src/client/decode-delivery.ts";
-import type { RpcClient } from "../../src/client/remote-calls.ts";
+import type { RpcClient } from "../../src/client/rpc-client.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";

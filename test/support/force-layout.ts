@@ -2,7 +2,7 @@
 import { must } from "../../src/base/assert.ts";
 import { Documents } from "../../src/engine/documents/documents.ts";
 import { andThen } from "../../src/engine/documents/maybe-promise.ts";
-import { bucketsInPipeline } from "../../src/engine/operations/pipeline-needs.ts";
+import { bucketsInPipeline } from "../../src/engine/operations/pipeline-resources.ts";
 import type { CallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { hashedKeyPattern } from "../../src/models/documents/placement.ts";

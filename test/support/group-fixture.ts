@@ -9,7 +9,7 @@ import { GroupBlockCache } from "../../src/models/events/groups/group-block-cach
 import { Partition } from "../../src/models/events/topics/partition.ts";
 import { decodePosition, encodePosition } from "../../src/models/events/topics/position.ts";
 import type { FiredSpan } from "../../src/models/events/topics/due-span.ts";
-import type { GroupEventRange } from "../../src/models/events/groups/span-list.ts";
+import type { GroupEventRange } from "../../src/models/events/groups/event-range-list.ts";
 import { RowStore } from "./row-store.ts";
 
 interface ModelEvent {

@@ -5,7 +5,7 @@
 import { EventEmitter } from "node:events";
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ClientDuplexStream, ServerDuplexStream } from "@grpc/grpc-js";
-import type { RpcClient } from "../../src/client/remote-calls.ts";
+import type { RpcClient } from "../../src/client/rpc-client.ts";
 import type { EncodedEventsApi } from "../../src/engine/events/encoded-events.ts";
 import { ackHandler } from "../../src/protocols/grpc/services/ack.ts";
 import { encodeDelivery } from "../../src/protocols/grpc/messages/encode-delivery.ts";

@@ -1,7 +1,10 @@
 /** Writes keys of all six types, and reads them in a form that is equal on CronosDB and Redis. */
 import assert from "node:assert/strict";
 import { RespError } from "../../src/cli/reply-reader.ts";
-import type { RespCommand, PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
+import type {
+  RespCommand,
+  PipelinedRespClient,
+} from "../../src/cli/transfer/pipelined-resp-client.ts";
 
 const binary = Buffer.from([0, 255, 13, 10]);
 const keys = ["string", "hll", "hash", "list", "set", "integers", "zset", "stream", "empty"];

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import { ServerProcess } from "./server-process.ts";
 import type { ProgramOptions } from "./server-process.ts";
 

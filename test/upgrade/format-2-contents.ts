@@ -3,7 +3,7 @@
  * The written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
-import type { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
+import type { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import { checkCollations, writeCollations } from "./collation-contents.ts";
 import type { Query } from "./collation-contents.ts";

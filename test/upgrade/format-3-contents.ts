@@ -10,7 +10,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { MongoClient } from "mongodb";
 import type { Db } from "mongodb";
-import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import type { Database } from "../../src/index.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { finishJobs, finishWorkflows, KEPT_MS, writeJobs } from "./format-3-jobs.ts";

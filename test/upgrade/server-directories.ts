@@ -8,7 +8,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { PipelinedRespClient } from "../../src/cli/transfer/resp-link.ts";
+import { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import type { connect } from "../../src/index.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { writeCommands, writeFormat2 } from "./format-2-contents.ts";

@@ -125,7 +125,7 @@ export const tierByPath: ByPath<Tier> = {
       "src/engine/series/standing/continuous-runner.fuzz.test.ts",
       "src/mql/expression/compile-expression.fuzz.test.ts",
       "src/protocols/resp/routing/deferred-command.test.ts",
-      "src/sharding/links/notification-holds.test.ts",
+      "src/sharding/links/notification-delays.test.ts",
       "src/protocols/resp/routing/router.fuzz.test.ts",
       "src/protocols/resp/transaction-failure.test.ts",
     ],

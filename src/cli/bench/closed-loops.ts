@@ -3,8 +3,8 @@
  */
 import { performance } from "node:perf_hooks";
 import { RespError } from "../reply-reader.ts";
-import { PipelinedRespClient } from "../transfer/resp-link.ts";
-import type { RespCommand, RespEndpoint } from "../transfer/resp-link.ts";
+import { PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
+import type { RespCommand, RespEndpoint } from "../transfer/pipelined-resp-client.ts";
 
 export interface BenchTiming {
   /** The time to run before measuring, so that JIT compilation does not distort a short run. */

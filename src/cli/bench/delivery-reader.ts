@@ -1,10 +1,10 @@
 /**
  * Scans a Delivery message without fully decoding it. It extracts each event's sequence number
  * (from its id) and due time, and builds the acknowledgement. The id and due time are the first two
- * fields of an event, as written by event-frames.ts. All later fields are skipped.
+ * fields of an event, as written by publish-request-template.ts. All later fields are skipped.
  */
 import { ProtobufReader } from "../../base/protobuf.ts";
-import { eventIdLength, readEventNumber } from "./event-frames.ts";
+import { eventIdLength, readEventNumber } from "./publish-request-template.ts";
 import { frameGrpcMessage } from "./grpc-connection.ts";
 
 const eventTag = (1 << 3) | 2;

@@ -7,7 +7,7 @@
  * processes. The supervisor does no work for an established connection.
  */
 import { assert, must } from "../../base/assert.ts";
-import type { RespCommand, PipelinedRespClient } from "../transfer/resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import {
   createCommandLoops,
   parseRespAddress,

@@ -7,7 +7,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { ProtobufReader } from "../../base/protobuf.ts";
 import type { BenchOptions } from "./bench-options.ts";
-import { PublishRequestTemplate } from "./event-frames.ts";
+import { PublishRequestTemplate } from "./publish-request-template.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
 import type { EventTally } from "./tally.ts";

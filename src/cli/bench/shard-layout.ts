@@ -8,7 +8,7 @@ import { hashSlotOfKey } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { fetchShardsStatus } from "../cluster/remote-shards.ts";
-import { PipelinedRespClient } from "../transfer/resp-link.ts";
+import { PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import { parseRespAddress } from "./closed-loops.ts";
 import type { BenchServerAddresses } from "./temporary-server.ts";
 

@@ -1,10 +1,10 @@
 /**
  * Repairs a stopped database for `cronosdb repair`, in this order:
  *
- *   log     truncate the log where it becomes unreadable (log/segments/cut-log.ts)
+ *   log     truncate the log where it becomes unreadable (log/segments/truncate-log.ts)
  *   runs    correct or empty damaged pages (store/runs/repair-runs.ts)
  *   order   sort misplaced rows, which lookups miss (store/lmdb/rebuild-lmdb-tree.ts)
- *   store   rewrite or delete damaged rows (plan-rows.ts)
+ *   store   rewrite or delete damaged rows (repair-rows.ts)
  *   keys    correct inconsistent rows (models/keys/check-keys.ts)
  *   shard   accept a log that is shorter than other shards expect (sharding/links/log-ends.ts)
  *
@@ -13,8 +13,8 @@
  */
 import { nodeFile } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { truncateLog, planLogTruncation } from "../../log/segments/cut-log.ts";
-import type { LogTruncationPlan } from "../../log/segments/cut-log.ts";
+import { truncateLog, planLogTruncation } from "../../log/segments/truncate-log.ts";
+import type { LogTruncationPlan } from "../../log/segments/truncate-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { acceptLogEnd, readLocalLogState } from "../../sharding/links/log-ends.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
@@ -30,7 +30,7 @@ import { incomingElementPrefixes } from "../../sharding/moves/incoming-elements.
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairRuns } from "../../store/runs/repair-runs.ts";
-import { recoverRowValues, repairRows } from "./plan-rows.ts";
+import { recoverRowValues, repairRows } from "./repair-rows.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 
 export interface RepairDependencies {

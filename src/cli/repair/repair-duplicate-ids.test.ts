@@ -9,7 +9,7 @@ import { must } from "../../base/assert.ts";
 import { hashedKeyPattern } from "../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../models/namespaces/rows.ts";
 import { openEmbedded } from "../../sharding/open-embedded.ts";
-import { createRepairDependencies } from "./real-parts.ts";
+import { createRepairDependencies } from "./repair-dependencies.ts";
 import { repairDuplicateIds } from "./repair-duplicate-ids.ts";
 
 const quiet = { warn: (): void => {} };

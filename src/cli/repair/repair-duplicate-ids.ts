@@ -20,7 +20,7 @@ import { isMovable } from "../../models/documents/placement-rules.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { findConfirmedDuplicateIds } from "../../sharding/documents/settled-duplicates.ts";
+import { findConfirmedDuplicateIds } from "../../sharding/documents/confirmed-duplicates.ts";
 import type { RepairDependencies } from "./repair-data.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 

@@ -6,7 +6,7 @@ import { respReplyToJson } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import type { Login } from "../http-target.ts";
 import { CONNECT_MS_MAX, ConnectionError } from "../connection-error.ts";
-import { PipelinedRespClient } from "../transfer/resp-link.ts";
+import { PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import { ServerError, usageError } from "./failures.ts";
 
 export interface RespAddress {

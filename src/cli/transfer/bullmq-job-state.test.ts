@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readJobStates } from "./bullmq-job-state.ts";
-import type { PipelinedRespClient } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 test("readJobStates() reads all pages of the results and errors of children", async () => {
   const pages: Readonly<Record<string, readonly [string, readonly string[]]>> = {

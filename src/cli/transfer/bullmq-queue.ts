@@ -6,7 +6,7 @@
  */
 import { DELAYED_SCORES_PER_MS } from "./import-bullmq.ts";
 import { RespError } from "../reply-reader.ts";
-import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 /**
  * Adds a job, or a scheduler with its next job, unless it already exists. Jobs that are due in the

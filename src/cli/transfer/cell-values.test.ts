@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { Double } from "../../bson/types.ts";
-import { addTextApostrophe, needsTextApostrophe, removeTextApostrophe } from "./cell-marks.ts";
+import { addTextApostrophe, needsTextApostrophe, removeTextApostrophe } from "./text-apostrophe.ts";
 import { readCell } from "./cell-values.ts";
 
 const numbers = [

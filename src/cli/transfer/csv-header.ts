@@ -3,7 +3,7 @@
  * may precede the header.
  */
 import { CronosError } from "../../base/errors.ts";
-import { removeTextApostrophe } from "./cell-marks.ts";
+import { removeTextApostrophe } from "./text-apostrophe.ts";
 import { readCell } from "./cell-values.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";

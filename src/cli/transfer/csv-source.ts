@@ -4,7 +4,7 @@
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { removeTextApostrophe } from "./cell-marks.ts";
+import { removeTextApostrophe } from "./text-apostrophe.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";

@@ -22,7 +22,7 @@ import { CountingCheckpoint } from "./checkpoint.ts";
 import { documentDigest } from "./document-digest.ts";
 import type { DocumentRules } from "./document-rules.ts";
 import { PipelinedSender } from "./pipelined-sender.ts";
-import { sortableNumber, ExternalLineSorter } from "./sorted-lines.ts";
+import { sortableNumber, ExternalLineSorter } from "./external-line-sorter.ts";
 import { parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { noteUncheckedRules } from "./unchecked-limits.ts";

@@ -7,7 +7,7 @@ import { parseDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { needsTextApostrophe } from "./cell-marks.ts";
+import { needsTextApostrophe } from "./text-apostrophe.ts";
 import { openCsvSource } from "./csv-source.ts";
 import { exportDocumentsAsCsv } from "./export-documents.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";

@@ -7,7 +7,7 @@ import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { BsonDate, Decimal128, ObjectId } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { addTextApostrophe } from "./cell-marks.ts";
+import { addTextApostrophe } from "./text-apostrophe.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";

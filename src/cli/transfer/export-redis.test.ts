@@ -9,7 +9,7 @@ import { startInProcessServer } from "../../../test/support/in-process-server.ts
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openCronosRespClient, openRedis } from "./redis-links.ts";
-import type { PipelinedRespClient } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 const dayMs = 86_400_000;
 const binary = Buffer.from([0, 255, 13, 10]);

@@ -17,7 +17,7 @@ import {
 } from "./redis-links.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
-import type { PipelinedRespClient } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { writeKeys } from "./write-keys.ts";
 import { writeRdb } from "./write-rdb.ts";

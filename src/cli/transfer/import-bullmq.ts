@@ -34,7 +34,7 @@ import { pluralize } from "./pluralize.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import type { PipelinedRespClient } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

@@ -6,7 +6,7 @@ import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import { importRedis } from "./import-redis.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
-import { PipelinedRespClient } from "./resp-link.ts";
+import { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("importRedis() copies strings and hashes of a running server with their expiry", async () => {

@@ -18,7 +18,7 @@ import {
 } from "./redis-links.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
-import type { PipelinedRespClient } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import { readSourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { cronosKeyLimits, writeKeys } from "./write-keys.ts";

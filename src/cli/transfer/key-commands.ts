@@ -5,7 +5,7 @@ import { keyToBytes, keyU48Max } from "../../base/key.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
 import { idText } from "../../models/keys/streams/stream-id.ts";
 import type { RedisKey } from "./redis-keys.ts";
-import type { RespCommand } from "./resp-link.ts";
+import type { RespCommand } from "./pipelined-resp-client.ts";
 
 const addCommandByKind: Readonly<Partial<Record<ValuePart["kind"], string>>> = {
   hash: "HSET",

@@ -15,7 +15,7 @@ import { documentDigest } from "./document-digest.ts";
 import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
 import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
 import type { CollectionDefinition } from "./mongo-definitions.ts";
-import { ExternalLineSorter } from "./sorted-lines.ts";
+import { ExternalLineSorter } from "./external-line-sorter.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export function isTimeseries({ options }: CollectionDefinition): boolean {

@@ -3,7 +3,7 @@
  * are sorted on disk, so the input may have any size and order.
  */
 import { pluralize } from "./pluralize.ts";
-import { sortableNumber, ExternalLineSorter } from "./sorted-lines.ts";
+import { sortableNumber, ExternalLineSorter } from "./external-line-sorter.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** The placeholder line number for a point that is already on the server. */

@@ -12,7 +12,7 @@ import {
   KEY_PIECE_BYTES_MAX,
   KEY_PIECE_ELEMENTS_MAX,
 } from "./redis-keys.ts";
-import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 /**
  * The first page is small because elements may be megabytes long. Their sizes determine the later

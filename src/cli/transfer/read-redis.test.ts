@@ -4,7 +4,7 @@ import { flatParts } from "../../../test/support/value-parts.ts";
 import { readRedis } from "./read-redis.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 const texts = (...words: readonly string[]): Buffer[] => words.map((word) => Buffer.from(word));
 

@@ -10,7 +10,7 @@ import {
 import type { RedisKey, RedisKeys } from "./redis-keys.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import type { RespCommand, PipelinedRespClient } from "./resp-link.ts";
+import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 const KEYS = 500;
 /** The approximate total size of the string values that are read in one batch. */

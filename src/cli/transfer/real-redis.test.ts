@@ -17,7 +17,7 @@ import { exportRedis } from "./export-redis.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import { importRedis } from "./import-redis.ts";
 import { readRdb } from "./read-rdb.ts";
-import { PipelinedRespClient } from "./resp-link.ts";
+import { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 
 async function redis(t: TestContext, flags: readonly string[] = []) {

@@ -6,8 +6,8 @@ import {
   DATABASE_COUNT,
 } from "../../models/namespaces/databases.ts";
 import { urlWithoutCredentials, parseServerUrl } from "../http-target.ts";
-import { PipelinedRespClient } from "./resp-link.ts";
-import type { RespEndpoint } from "./resp-link.ts";
+import { PipelinedRespClient } from "./pipelined-resp-client.ts";
+import type { RespEndpoint } from "./pipelined-resp-client.ts";
 import { serverLogin, serverUrl } from "./transfer-http-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 

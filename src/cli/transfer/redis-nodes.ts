@@ -5,9 +5,9 @@ import { CronosError } from "../../base/errors.ts";
 import { parseServerUrl } from "../http-target.ts";
 import { openRedis, respEndpointOf } from "./redis-links.ts";
 import { RespError } from "../reply-reader.ts";
-import { PipelinedRespClient } from "./resp-link.ts";
+import { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import type { RespReply } from "../reply-reader.ts";
-import type { RespCommand } from "./resp-link.ts";
+import type { RespCommand } from "./pipelined-resp-client.ts";
 
 interface SlotRange {
   readonly from: number;

@@ -12,7 +12,7 @@ import { startInProcessServer } from "../../../test/support/in-process-server.ts
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openRedis } from "./redis-links.ts";
-import type { PipelinedRespClient } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 function newFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-types-"));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { RespError } from "../reply-reader.ts";
-import type { PipelinedRespClient } from "./resp-link.ts";
+import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import { writeKeys } from "./write-keys.ts";
 
 const string = (value: Buffer) => [{ kind: "string", value } as const];

@@ -9,7 +9,7 @@ import { keyAndValueByteLength, splitKeyIntoPieces, keyForMessage } from "./redi
 import type { DatabaseStartMarker, UnsupportedKey, RedisKey } from "./redis-keys.ts";
 import type { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
-import type { RespCommand } from "./resp-link.ts";
+import type { RespCommand } from "./pipelined-resp-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const COMMANDS_MAX = 500;

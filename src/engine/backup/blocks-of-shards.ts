@@ -9,7 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import type { StoreFileChunks } from "../../cluster/log-holds.ts";
+import type { StoreFileChunks } from "../../cluster/log-retention.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { shardDirectory } from "../layout/directories.ts";

@@ -1,7 +1,7 @@
 /** Reads a cluster shard's log from the shared stream and yields it as backup blocks. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
+import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import { loadFencedRunsFromTail } from "../../log/jetstream/fenced-runs.ts";
 import type { FencedRuns } from "../../log/jetstream/fenced-runs.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";

@@ -5,7 +5,7 @@ import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/s
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch, logIndex, wallTimeMs } from "../../base/ids.ts";
-import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
+import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";

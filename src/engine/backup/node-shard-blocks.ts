@@ -4,7 +4,7 @@
  * timestamp does not define a consistent cut; causal-cut.ts finds one instead.
  */
 import { must } from "../../base/assert.ts";
-import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
+import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { shardedBackupBlocks } from "./blocks-of-shards.ts";

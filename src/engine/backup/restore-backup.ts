@@ -17,7 +17,7 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
-import { SequentialFileWriter } from "./appended-file.ts";
+import { SequentialFileWriter } from "./sequential-file-writer.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
 import { beginDirectoryCopy, finishDirectoryCopy, unfinishedLogPath } from "./unfinished-copy.ts";

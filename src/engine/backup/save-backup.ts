@@ -1,7 +1,7 @@
 /** Writes a backup stream to a file, and verifies the file by reading it back. */
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { SequentialFileWriter } from "./appended-file.ts";
+import { SequentialFileWriter } from "./sequential-file-writer.ts";
 import { readBackup } from "./read-backup.ts";
 import type { BackupSummary } from "./read-backup.ts";
 

@@ -6,7 +6,7 @@
  */
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
-import type { StoreFileChunk, StoreFileChunks } from "../../cluster/log-holds.ts";
+import type { StoreFileChunk, StoreFileChunks } from "../../cluster/log-retention.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
 import { backupBlockBytes } from "./backup-blocks.ts";
@@ -23,7 +23,7 @@ export async function* storeFileBlocks(dataDir: string, disk: Disk): StoreFileCh
 async function* treeBlocks(directory: string, disk: Disk): StoreFileChunks {
   if (!(await disk.exists(`${directory}/base.mdb`))) return { min: 0, max: 0 };
   // The module is loaded lazily, so that simulations do not need the native library.
-  const { LmdbFileSnapshot: HeldLmdbFile } = await import("../../store/lmdb/held-lmdb-file.ts");
+  const { LmdbFileSnapshot: HeldLmdbFile } = await import("../../store/lmdb/lmdb-file-snapshot.ts");
   const file = await HeldLmdbFile.open(disk, directory);
   try {
     yield { kind: "file", path: "store/base.mdb" };

@@ -33,7 +33,7 @@ import { collectDistinctValues } from "./read-documents.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
 import { createQueryContext, DocumentSelection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
-import { TimeSlicedReader } from "./step-reader.ts";
+import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX, expandView } from "./views.ts";
 

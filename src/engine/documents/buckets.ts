@@ -32,7 +32,7 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
-import type { QueryResourceTracker } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { ShardKeyChange } from "./documents-api.ts";
 import { rowKeyOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";

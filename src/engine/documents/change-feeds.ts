@@ -21,7 +21,7 @@ import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { QueryResourceTracker } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type {
   ChangedDefinition,
   ChangeFeed,

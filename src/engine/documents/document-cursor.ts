@@ -1,9 +1,9 @@
 /** The general cursor, which collects the documents of a `TimeSlicedReader` into batches. */
 import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
-import type { QueryResourceTracker, IdleCursor } from "./document-usage.ts";
+import type { QueryResourceTracker, IdleCursor } from "./query-resource-tracker.ts";
 import { andThen } from "./maybe-promise.ts";
-import type { TimeSlicedReader } from "./step-reader.ts";
+import type { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export interface TimeSlicedCursorOptions {
   readonly limit?: number | undefined;

@@ -12,7 +12,7 @@ import { invertRanges, keyRangesOf } from "../../models/documents/plan/key-range
 import { indexEntryPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { QueryResourceTracker } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { IndexBuilderDependencies } from "./index-builder.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
 

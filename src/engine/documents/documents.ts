@@ -38,7 +38,7 @@ import type {
   DocumentCalls,
   DocumentRouter,
 } from "./document-calls.ts";
-import type { QueryResourceTrackerDependencies } from "./document-usage.ts";
+import type { QueryResourceTrackerDependencies } from "./query-resource-tracker.ts";
 import type {
   AggregateRequest,
   BucketOptions,
@@ -63,7 +63,7 @@ import type {
   VectorSearchRequest,
   WatchRequest,
 } from "./documents-api.ts";
-import { QueryResourceTracker } from "./document-usage.ts";
+import { QueryResourceTracker } from "./query-resource-tracker.ts";
 import { DocumentMaintenance } from "./document-maintenance.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreatedIndexes } from "./index-definitions.ts";

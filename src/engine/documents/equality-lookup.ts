@@ -5,8 +5,8 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { equalityPlans } from "../../models/documents/plan/direct-plan.ts";
-import type { SingleRangePlan } from "../../models/documents/plan/direct-plan.ts";
+import { equalityPlans } from "../../models/documents/plan/single-range-plan.ts";
+import type { SingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
 import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentCursor } from "./documents-api.ts";

@@ -17,7 +17,7 @@ import type { VectorStageContext, VectorSearchDependencies } from "./find-vector
 import { compileRead } from "./read-documents.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
 import { DocumentSelection } from "./selection.ts";
-import { TimeSlicedReader } from "./step-reader.ts";
+import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export function explainDocumentQuery(
   parts: DocumentReadDependencies,

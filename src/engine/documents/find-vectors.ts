@@ -19,7 +19,7 @@ import type { MaybePromise, VectorSearchRequest } from "./documents-api.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
 import { createQueryContext, DocumentSelection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
-import { TimeSlicedReader } from "./step-reader.ts";
+import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";
 
 export type VectorSearchDependencies = DocumentReadDependencies & {

@@ -1,6 +1,6 @@
 /**
  * Builds indexes in the background. Once an index is defined, writers maintain its entries. The
- * builder adds the entries of existing documents in sorted batches (index-fill.ts), and finally
+ * builder adds the entries of existing documents in sorted batches (index-backfill.ts), and finally
  * scans a unique index for duplicates; writers cannot add new duplicates meanwhile. Progress is
  * stored, so a build resumes after a restart or a failover.
  *
@@ -18,8 +18,8 @@ import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { withBuildOutcome, hasIndexEntries, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropIndexBuildRows, dropIndexEntries } from "../../models/documents/catalog.ts";
-import { IndexBackfillBatch } from "../../models/documents/index-fill.ts";
-import type { IndexBackfillTimeSlice } from "../../models/documents/index-fill.ts";
+import { IndexBackfillBatch } from "../../models/documents/index-backfill.ts";
+import type { IndexBackfillTimeSlice } from "../../models/documents/index-backfill.ts";
 import {
   dropStaleEntries,
   hasDuplicates,
@@ -40,7 +40,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { isDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */

@@ -18,8 +18,8 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { IndexChange, MaybePromise } from "./documents-api.ts";
 import { requireIndex } from "./index-definitions.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { TimeSlicedReader } from "./step-reader.ts";
-import type { ReadDecision } from "./step-reader.ts";
+import { TimeSlicedReader } from "./time-sliced-reader.ts";
+import type { ReadDecision } from "./time-sliced-reader.ts";
 
 /**
  * The maximum size of the duplicate ids that an error lists. Each id adds `LISTED_ID_BYTES` of

@@ -27,7 +27,7 @@ import {
   isIdKeyPattern,
 } from "../../models/documents/define-index.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
-import { lastIdReadByBatch } from "../../models/documents/index-fill.ts";
+import { lastIdReadByBatch } from "../../models/documents/index-backfill.ts";
 import { indexBuildPosition } from "../../models/documents/rebuilt-index.ts";
 import {
   UNIQUE_CHECK_MARKER,

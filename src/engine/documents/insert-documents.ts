@@ -29,7 +29,7 @@ import type {
 } from "./documents-api.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import { andThen } from "./maybe-promise.ts";
-import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
 

@@ -26,7 +26,7 @@ import { finishSteppedWrite } from "./committed-in-steps.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { QUERY_TIME_SLICE_MS, TimeSlicedReader } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS, TimeSlicedReader } from "./time-sliced-reader.ts";
 import {
   precomputeUpdate,
   OPERATION_WORK_UNITS_MAX,

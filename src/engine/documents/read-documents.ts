@@ -14,21 +14,21 @@ import type { QueryContext } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
-import { trySingleRangePlan } from "../../models/documents/plan/direct-plan.ts";
+import { trySingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
 import { checkBucket } from "../../models/documents/check-bucket.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { Buckets } from "./buckets.ts";
-import { SingleRangeCursor } from "./direct-cursor.ts";
+import { SingleRangeCursor } from "./single-range-cursor.ts";
 import { TimeSlicedCursor } from "./document-cursor.ts";
-import type { QueryResourceTracker } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
 import { tryEqualityLookup, InMemoryCursor } from "./equality-lookup.ts";
 import { createQueryContext, DocumentSelection } from "./selection.ts";
 import type { QueryDependencies } from "./selection.ts";
-import { TimeSlicedReader } from "./step-reader.ts";
+import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export interface DocumentReadDependencies extends QueryDependencies {
   readonly shard: Shard;

@@ -43,7 +43,7 @@ import { viewForCount } from "../../models/documents/query-views.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { QueryResourceTracker } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { BucketRequest, FindRequest } from "./documents-api.ts";
 import type { SlowExpressionCache } from "./slow-values.ts";
 

@@ -17,7 +17,7 @@ import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
-import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 
 /**
  * After this many restarts of a request, its expressions may block longer, up to

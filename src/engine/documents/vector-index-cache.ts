@@ -10,8 +10,8 @@
  * images, because it is not notified of each write.
  */
 import type { Key } from "../../base/key.ts";
-import { InMemoryVectors } from "../../models/documents/vector/vector-image.ts";
-import type { VectorBlock } from "../../models/documents/vector/vector-image.ts";
+import { InMemoryVectors } from "../../models/documents/vector/in-memory-vectors.ts";
+import type { VectorBlock } from "../../models/documents/vector/in-memory-vectors.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import {
   ROW_PREFIX_BYTES,
@@ -21,7 +21,7 @@ import {
 import { decodeFloat32s } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 
 /** The memory limit for all cached vectors, enough for 170,000 vectors of 384 dimensions. */
 const BYTES_MAX = 256 * 1024 * 1024;

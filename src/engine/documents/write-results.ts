@@ -32,7 +32,7 @@ import { finishSteppedWrite } from "./committed-in-steps.ts";
 import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
 import { DocumentSelection } from "./selection.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
-import type { TimeSlicedReader } from "./step-reader.ts";
+import type { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { OPERATION_WORK_UNITS_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
 

@@ -6,7 +6,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import { BucketCallGuard } from "./library/bucket-call-guard.ts";
 import { LocalDocuments } from "./library/local-documents.ts";
-import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { YieldingCursor } from "./yielding-cursor.ts";
 
 /** Time advances only when the test advances it. */

@@ -5,7 +5,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
-import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 
 export class YieldingCursor implements DocumentCursor {
   readonly #cursor: DocumentCursor;

@@ -5,7 +5,7 @@
  * dead letter.
  */
 import { toCronosError } from "../../base/errors.ts";
-import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Delivery, GroupMember, Subscriber } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";

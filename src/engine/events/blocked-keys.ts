@@ -8,7 +8,7 @@ import { deadLetterBlockingTag } from "../../models/events/groups/group-limits.t
 import type { Group } from "../../models/events/groups/group.ts";
 import { decodeFailedEvent } from "../../models/events/groups/retry.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
-import { readEventTag } from "../../models/events/messages/tag-of.ts";
+import { readEventTag } from "../../models/events/messages/read-event-tag.ts";
 import {
   blockersPrefix,
   blockerKeyToDeadLetterKey,

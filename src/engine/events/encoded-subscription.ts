@@ -5,7 +5,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { EncodedSubscribeOptions, EncodedSubscription } from "./encoded-events.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { noResponseErrors } from "../../models/events/groups/unanswered.ts";
-import { ResumePositionTracker, resumeIdToSeekTarget } from "./sent-position.ts";
+import { ResumePositionTracker, resumeIdToSeekTarget } from "./resume-position-tracker.ts";
 import { toSubscribeRequest } from "./subscribe-request.ts";
 
 /** Validates the options and converts them for the model, resolving a resume id if there is one. */

@@ -23,7 +23,7 @@ import type {
   EncodedPublishOptions,
   TracedOptions,
 } from "./encoded-events.ts";
-import { splitEncodedBatch, splitEventBatch, mergeBatchReceipts } from "./batch-parts.ts";
+import { splitEncodedBatch, splitEventBatch, mergeBatchReceipts } from "./batch-splitting.ts";
 import type {
   AnyEventInput,
   BatchError,

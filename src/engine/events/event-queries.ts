@@ -6,7 +6,7 @@ import { eventErrorNumber, eventErrorMessage } from "../../models/events/message
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
 import { findBlock } from "../../models/events/topics/lookup.ts";
-import type { EventChange } from "../../models/events/changes/pending-changes.ts";
+import type { EventChange } from "../../models/events/changes/pending-event-editor.ts";
 import { listPending } from "../../models/events/changes/pending-list.ts";
 import { positionBefore } from "../../models/events/changes/pending-merge.ts";
 import type { DueOrderPosition } from "../../models/events/changes/pending-merge.ts";

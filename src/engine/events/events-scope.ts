@@ -3,11 +3,11 @@
  */
 import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { checkBatchEventCount } from "./batch-parts.ts";
+import { checkBatchEventCount } from "./batch-splitting.ts";
 import { checkIdFormat } from "./batch-queries.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";

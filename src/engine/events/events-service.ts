@@ -61,8 +61,8 @@ import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkDelay } from "./check-delay.ts";
-import { EventPoll, emptyPoll, POLL_EVENTS_MAX } from "./event-take.ts";
-import type { EncodedPoll, EventPollingApi, EventPollOptions } from "./event-take.ts";
+import { EventPoll, emptyPoll, POLL_EVENTS_MAX } from "./event-poll.ts";
+import type { EncodedPoll, EventPollingApi, EventPollOptions } from "./event-poll.ts";
 import { runInPublishSpan } from "./event-spans.ts";
 import {
   checkPositiveIntegerUpTo,
@@ -73,8 +73,8 @@ import type { LocalSubscription } from "./subscription.ts";
 import type { TopicVisibilityFilter } from "./topic-admin.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-subscription.ts";
-import { SharedEventServices } from "./events-parts.ts";
-import type { EventsServiceOptions } from "./events-parts.ts";
+import { SharedEventServices } from "./shared-event-services.ts";
+import type { EventsServiceOptions } from "./shared-event-services.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
 export interface EventsServiceScope {

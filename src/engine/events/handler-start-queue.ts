@@ -2,7 +2,7 @@
  * Starts in-process handlers one at a time: the next starts once the previous one has returned or
  * is waiting for I/O or a timer. Otherwise a handler that crashes the process immediately would
  * also fail events whose handlers had finished or not yet started. See
- * models/events/deliveries/work-mark-file.ts.
+ * models/events/deliveries/crash-marker-file.ts.
  */
 import { Fifo } from "../../base/fifo.ts";
 import type { Clock } from "../../ports/clock.ts";

@@ -4,7 +4,7 @@ import type { EventsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { ThrottledWarnings } from "../common/throttled-warnings.ts";
-import type { DeliveryLagStats } from "./fire-lag.ts";
+import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
 
 interface ListenerParts {
   readonly clock: Clock;

@@ -1,5 +1,8 @@
 /** Checks the options of ack() and nack(), and turns them into the outcome of a delivery. */
-import type { FailureOutcome, SuccessOutcome } from "../../models/events/deliveries/settler.ts";
+import type {
+  FailureOutcome,
+  SuccessOutcome,
+} from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { checkShape, objectWithFields, flag, number, optional, text } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";

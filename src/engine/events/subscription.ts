@@ -10,7 +10,7 @@ import { Fifo } from "../../base/fifo.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Delivery, GroupMember, Subscriber } from "../../models/events/groups/group.ts";
-import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
@@ -20,7 +20,7 @@ import { checkDelay } from "./check-delay.ts";
 import type { HandlerStartQueue } from "./handler-start-queue.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
-import { findOutcomeError } from "../../models/events/deliveries/settler.ts";
+import { findOutcomeError } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 
 /**
  * Prefetch as many events as the consumer handles in this time, which is much longer than the gap

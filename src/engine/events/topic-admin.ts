@@ -12,7 +12,7 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { PartitionInfo, SchedulerStatus, TopicInfo, TopicSettings } from "./events-api.ts";
-import type { DeliveryLagStats } from "./fire-lag.ts";
+import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
 
 /** The maximum number of topic names searched for a typo suggestion. */
 const COMPARED_MAX = 1000;

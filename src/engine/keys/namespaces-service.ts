@@ -186,7 +186,7 @@ export class NamespacesService {
 
   /**
    * Runs `work` as if the namespace ids in `paths` already had those paths. Cross-shard
-   * transactions need this; see assumed-namespace.ts.
+   * transactions need this; see expected-namespace.ts.
    */
   assuming<T>(paths: ReadonlyMap<number, string>, work: () => T): T {
     if (paths.size === 0) return work();

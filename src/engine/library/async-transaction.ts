@@ -13,7 +13,7 @@ import { withSeriesWriteArgumentChecks } from "../operations/series-operations.t
 import type { LineWriteRequest } from "../series/results/write-service.ts";
 import { lineWriteRequestOf } from "../series/statements/series-api.ts";
 import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
-import type { TransactionCallTracker } from "./awaited-calls.ts";
+import type { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { ConnectionProvider, TransactOptions } from "./run-transaction.ts";
 import { runTransaction } from "./run-transaction.ts";
 import {
@@ -22,7 +22,7 @@ import {
   withAsyncZMapArgumentChecks,
   checkNamespace,
 } from "./transact-arguments.ts";
-import { TransactionLimiter } from "./transaction-slots.ts";
+import { TransactionLimiter } from "./transaction-limiter.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
 /** The maximum number of concurrent transactions per database object. Additional ones wait. */

@@ -28,7 +28,7 @@ import { withSeriesArgumentChecks } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";
 import { withTransactionArgumentChecks } from "./checked-scope.ts";
 import type { CoreDatabase, CoreNamespace, CoreTransactionScope } from "./database-api.ts";
-import type { TransactVariants } from "./either-transact.ts";
+import type { TransactVariants } from "./transact-dispatcher.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
 const bucket = withCheckedResult(

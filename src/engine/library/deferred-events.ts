@@ -4,8 +4,8 @@
  */
 import { isBytes } from "../../base/any-realm.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
-import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
-import { checkBatchEventCount } from "../events/batch-parts.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
+import { checkBatchEventCount } from "../events/batch-splitting.ts";
 import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
 import type { DeliveryRef } from "../events/events-scope-api.ts";
 import { ackOutcome, nackOutcome } from "../events/nack-options.ts";

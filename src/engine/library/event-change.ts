@@ -3,7 +3,7 @@ import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { AnyEventInput, EventSelector, PublishOptions } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { BatchInput } from "../events/results-api.ts";
-import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 
 export type EventChange =
   | { readonly kind: "publish"; readonly event: AnyEventInput; readonly options: PublishOptions }

@@ -23,7 +23,7 @@ import {
   createCheckedTransaction,
   transactionEndedError,
 } from "./async-transaction.ts";
-import { TransactionCallTracker } from "./awaited-calls.ts";
+import { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { LibrarySession } from "./library-session.ts";
 import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";

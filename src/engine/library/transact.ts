@@ -1,9 +1,9 @@
 /**
  * Implements db.transact() for a synchronous function, which runs as one shard operation.
  *
- * If the function returns a promise, the operation is rolled back, and either-transact.ts reruns
- * the function interactively. The first promise is never awaited, so it must be kept from causing
- * an unhandled rejection.
+ * If the function returns a promise, the operation is rolled back, and transact-dispatcher.ts
+ * reruns the function interactively. The first promise is never awaited, so it must be kept from
+ * causing an unhandled rejection.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";

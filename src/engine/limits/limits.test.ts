@@ -7,7 +7,7 @@ import { userPrincipal } from "../series/access/series-principal.ts";
 import type { LimitSubjectName } from "./limit-names.ts";
 import { visibleLimits } from "../operations/visible-limits.ts";
 import type { LimitedRequest } from "./limits.ts";
-import { CountedConnection } from "./connection-slot.ts";
+import { CountedConnection } from "./counted-connection.ts";
 
 const annName: LimitSubjectName = { kind: "users", name: "ann" };
 const team: LimitSubjectName = { kind: "namespaces", name: "team" };

@@ -21,7 +21,7 @@ import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from 
 import { QuotaEnforcer } from "./quotas.ts";
 import type { QuotaEnforcerDependencies } from "./quotas.ts";
 import type { RateBucket } from "./rate.ts";
-import type { CountedConnection } from "./connection-slot.ts";
+import type { CountedConnection } from "./counted-connection.ts";
 import type { RequestUsage, LimitSubject } from "./subject.ts";
 import { LimitSubjects } from "./subjects.ts";
 

@@ -3,7 +3,7 @@
  * models, so no write path can bypass them. Each hook is installed only while some quota needs it.
  *
  *   keys, ordered maps, documents   every operation, by the rows that it writes (row-changes.ts)
- *   events                          every publish, schedule run and move (topic-counts.ts)
+ *   events                          every publish, schedule run and move (topic-usage-meter.ts)
  *   points                          before a write, by the last measurement (point-bytes.ts)
  *   series                          whenever a series is created
  *
@@ -30,7 +30,7 @@ import { QuotaOwnerCache } from "./row-owners.ts";
 import { RemotePointStorageMeter } from "./remote-point-bytes.ts";
 import type { LimitSubject } from "./subject.ts";
 import type { LimitSubjects } from "./subjects.ts";
-import { TopicUsageMeter } from "./topic-counts.ts";
+import { TopicUsageMeter } from "./topic-usage-meter.ts";
 
 export interface QuotaEnforcerDependencies {
   readonly shard: Shard;

@@ -5,7 +5,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { IncrementalTally } from "../../models/events/monitor/tallies.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { CrossShardKeysApi } from "../keys/all-keys-api.ts";
+import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
 
 const REQUEST_MS = 200;
 const TICK_MS = 3;

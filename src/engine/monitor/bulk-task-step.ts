@@ -28,7 +28,7 @@ import {
 import { withStoredProgress } from "./bulk-task-progress.ts";
 import { isDeadLetterTask, unfinishedStates } from "./bulk-task.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
-import type { CrossShardKeysApi } from "../keys/all-keys-api.ts";
+import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
 
 /**
  * The maximum number of events that one step changes, and roughly the bytes that it may rewrite.

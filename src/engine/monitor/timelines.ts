@@ -1,5 +1,5 @@
 /** Builds histograms of events by due time, for one or more topics. */
-import { FiredSequenceCache } from "../../models/events/monitor/fired-times.ts";
+import { FiredSequenceCache } from "../../models/events/monitor/fired-sequence-cache.ts";
 import { deadLetterTally, dueIndexTallies } from "../../models/events/monitor/tallies.ts";
 import { binEdges } from "../../models/events/monitor/time-bins.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";

@@ -7,7 +7,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { StorageDamage } from "../../store/name-damage.ts";
+import type { StorageDamage } from "../../store/storage-damage.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import { describeRowInView } from "./row-names.ts";

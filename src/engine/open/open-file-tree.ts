@@ -9,7 +9,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import type { DamagedRowDescriber } from "../../store/name-damage.ts";
+import type { DamagedRowDescriber } from "../../store/storage-damage.ts";
 import { RoutedTree } from "../../store/routed-tree.ts";
 import { requireManifest } from "../../store/runs/missing-files.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";

@@ -17,7 +17,7 @@ import type { NodeConnection, NodeConnectionOptions } from "../../cluster/connec
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
 import { historyFile } from "../../cluster/history.ts";
-import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
+import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import type { ClusterNodeOptions, LeaderServices } from "../../cluster/node-options.ts";
 import type { NodeStream } from "../../cluster/node-stream.ts";
 import { NodeStreams } from "../../cluster/node-streams.ts";

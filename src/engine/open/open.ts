@@ -3,7 +3,7 @@
  *
  *   <path>/LOCK      the owning process (ports/lock-holder.ts); LOCK.* show that it is alive
  *   <path>/records/  the log's segment files (log/segments)
- *   <path>/in-work   the events that in-process handlers hold (events/deliveries/work-mark-file.ts)
+ *   <path>/in-work   the events that in-process handlers hold (events/deliveries/crash-marker-file.ts)
  *   <path>/spill-*   temporary files of queries (common/spill-files.ts)
  *   <path>/shards/N/ the same layout for each additional shard
  *   <path>/store/    the base tree (store/lmdb); runs/ has the time-series rows (store/runs)

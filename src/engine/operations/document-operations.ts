@@ -46,7 +46,11 @@ import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "
 import type { CallSignature } from "./check-calls.ts";
 import { namespaceAccessRequest, parseCommandRule } from "./operation.ts";
 import type { OperationArguments, Operation, OperationScope } from "./operation.ts";
-import { bucketsInPipeline, changeStreamScope, pipelineListsClients } from "./pipeline-needs.ts";
+import {
+  bucketsInPipeline,
+  changeStreamScope,
+  pipelineListsClients,
+} from "./pipeline-resources.ts";
 
 /** Accepts an object or a Map. */
 const document: Shape = {

@@ -11,7 +11,7 @@ import {
   text,
 } from "../common/shape.ts";
 import type { EncodedEventsApi, GuardedEventsApi } from "../events/encoded-events.ts";
-import type { EventPollingApi } from "../events/event-take.ts";
+import type { EventPollingApi } from "../events/event-poll.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import { nackOptionsShape } from "../events/nack-options.ts";
@@ -19,7 +19,7 @@ import { hasReplaceOption } from "../events/publish-options.ts";
 import { countWithNoun, eventsAuditEntry, formatAuditFields } from "./audit-texts.ts";
 import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
 import type { CallSignatures } from "./check-calls.ts";
-import * as shapes from "./event-arguments.ts";
+import * as shapes from "./event-argument-shapes.ts";
 import {
   defineDeliveryOperation,
   defineAuditCallback,
@@ -30,8 +30,12 @@ import {
   defineEventOperation,
   lastScannedEvents,
   topicOfRequest,
-} from "./event-row.ts";
-import type { EventOperationSpec, EventOperation, TopicExtractor } from "./event-row.ts";
+} from "./define-event-operation.ts";
+import type {
+  EventOperationSpec,
+  EventOperation,
+  TopicExtractor,
+} from "./define-event-operation.ts";
 import { fieldOf, parseCommandRule } from "./operation.ts";
 import type { OperationArguments } from "./operation.ts";
 

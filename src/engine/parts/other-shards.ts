@@ -2,7 +2,7 @@
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventCounts } from "../events/event-counts.ts";
 import type { NamespaceEventsApi } from "../events/events-service.ts";
-import type { CrossShardKeysApi } from "../keys/all-keys-api.ts";
+import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { CrossShardSession } from "../library/library-session.ts";

@@ -1,6 +1,6 @@
 /** Collects the statistics of a shard's log, store and transactions. */
 import type { Shard } from "../../shard/shard.ts";
-import type { EngineDependencies } from "./engine-parts.ts";
+import type { EngineDependencies } from "./engine-dependencies.ts";
 
 export async function shardStatistics(shard: Shard, parts: EngineDependencies) {
   const log = await parts.log.stats();

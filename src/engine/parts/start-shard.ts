@@ -3,11 +3,11 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { TimerlessClock } from "../../ports/timerless-clock.ts";
 import { FollowerLog, FollowerShard } from "../../shard/follower-shard.ts";
 import { Shard } from "../../shard/shard.ts";
-import type { EngineDependencies, FollowerEngineDependencies } from "./engine-parts.ts";
-import { DeliveryLagStats } from "../events/fire-lag.ts";
+import type { EngineDependencies, FollowerEngineDependencies } from "./engine-dependencies.ts";
+import { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
 import { warnIfClockBehind } from "./warn-if-clock-behind.ts";
 import { closeEngineDependencies, createEventsModel, buildShardOptions } from "./open-parts.ts";
-import { StartupLeaseOverride } from "./starting-lease.ts";
+import { StartupLeaseOverride } from "./startup-lease-override.ts";
 
 export interface StartedShard {
   readonly shard: Shard;

@@ -3,7 +3,7 @@ import { baseNamespaceId, baseNamespacePath } from "../../models/namespaces/data
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import { requireLiveNamespace } from "../keys/assumed-namespace.ts";
+import { requireLiveNamespace } from "../keys/expected-namespace.ts";
 import type { SessionState } from "./session-state.ts";
 
 /** Placeholder id of a namespace that has not been resolved yet. */

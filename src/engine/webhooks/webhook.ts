@@ -2,7 +2,7 @@
  * The types of webhooks. With a webhook, the server consumes a group and posts each event to a URL.
  */
 import { invalidField } from "../../base/invalid-argument.ts";
-import { redactUrlSecrets } from "../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../base/redact-url.ts";
 
 const URL_CHARACTERS_MAX = 2000;
 

@@ -4,7 +4,7 @@
  * wait in their group.
  */
 import { CronosError } from "../../base/errors.ts";
-import { redactUrlSecrets } from "../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../base/redact-url.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";

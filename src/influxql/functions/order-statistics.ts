@@ -4,7 +4,7 @@
  * generators that yield regularly.
  */
 import type { PausableWork } from "../select/plan/pacer.ts";
-import { stableSortIndexes } from "./paused-sort.ts";
+import { stableSortIndexes } from "./stable-sort.ts";
 import type { FieldValue } from "./point-function.ts";
 import { unstableSortIndexes } from "./unstable-sort.ts";
 

@@ -14,7 +14,7 @@ import { checkDelay } from "../../engine/events/check-delay.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
 import type { Workflow } from "../../engine/library/workflows-api.ts";
-import { retryPolicy } from "../../engine/operations/event-arguments.ts";
+import { retryPolicy } from "../../engine/operations/event-argument-shapes.ts";
 import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { workflowShape } from "../job-arguments.ts";

@@ -8,7 +8,7 @@ import { fieldOf } from "../../engine/operations/operation.ts";
 import type { JobStore } from "../job-store.ts";
 import { resolveAll } from "../job-store.ts";
 import { parseHandlerInput, payloadText, resultToJson } from "../json-values.ts";
-import { startWorkerWithSetup } from "../prepared-worker.ts";
+import { startWorkerWithSetup } from "../worker-with-setup.ts";
 import { WorkflowExecution } from "./execution.ts";
 import type { WorkflowExecutionDependencies, WorkflowRunOutcome } from "./execution.ts";
 import { workflowInputSchemaCheck } from "./flow.ts";

@@ -303,7 +303,7 @@ export class BucketWriter {
     tx.delete(indexEntryPrefix(id) + entry);
     if (state !== "building") return;
     // Record the removal, because the index build may have read the document already and would
-    // otherwise add the entry back (see index-fill.ts).
+    // otherwise add the entry back (see index-backfill.ts).
     const row = removedEntryPrefix(id) + entry;
     tx.put(row, noValue);
     tx.useReserve(2 * row.length);

@@ -20,8 +20,8 @@
  *                 omitted for the first statement
  *   12 order      bucket id u32, position u48                     id key (capped.ts)
  *   13 position   bucket id u32, id key                           u48; without an id key, the state
- *   14 removed    index id u32, fields, id key                    nothing (index-fill.ts)
- *   15 batch      index id u32                                    u32, id key (index-fill.ts)
+ *   14 removed    index id u32, fields, id key                    nothing (index-backfill.ts)
+ *   15 batch      index id u32                                    u32, id key (index-backfill.ts)
  *   16 collected  shard u8                                        u48 time, u48 number of its last
  *                                                                 change that shard 0 has stored
  *

@@ -4,8 +4,9 @@
  *
  *   publish ─▶ blocks + due index ─(due time)─▶ fired log ─▶ groups ─▶ deliveries ─▶ settled
  *
- * The stages are implemented in publish.ts, firing.ts, groups.ts, dispatcher.ts and settler.ts;
- * schedules in schedule-runner.ts; the loading and moving of topics in topic-lifecycle.ts.
+ * The stages are implemented in publish.ts, firing.ts, groups.ts, dispatcher.ts and
+ * delivery-outcome-writer.ts; schedules in schedule-runner.ts; the loading and moving of topics in
+ * topic-lifecycle.ts.
  */
 import { assert } from "../../base/assert.ts";
 import { encodeBytesField } from "../../base/protobuf.ts";
@@ -31,7 +32,7 @@ import { EventList } from "./messages/event-list.ts";
 import type { EventLocation } from "./dedup/find-event.ts";
 import { recoverDeliveriesAfterCrash } from "./deliveries/crash-recovery.ts";
 import type { FiredSpan } from "./topics/due-span.ts";
-import { CrashMarkerFile } from "./deliveries/work-mark-file.ts";
+import { CrashMarkerFile } from "./deliveries/crash-marker-file.ts";
 import { FiringScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import { GroupRegistry } from "./groups/groups.ts";
@@ -54,8 +55,8 @@ import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
 import { cancelledReason, noResponseErrors } from "./groups/unanswered.ts";
 import { deliverySecretKey } from "./topics/rows.ts";
-import type { DeliveryOutcome } from "./deliveries/settler.ts";
-import { DeliveryOutcomeWriter } from "./deliveries/settler.ts";
+import type { DeliveryOutcome } from "./deliveries/delivery-outcome-writer.ts";
+import { DeliveryOutcomeWriter } from "./deliveries/delivery-outcome-writer.ts";
 import { storeRateRefunds } from "./deliveries/start-records.ts";
 import { restoreLostIds } from "./retention/lost-ids.ts";
 import { DedupExpiry } from "./retention/dedup-expiry.ts";

@@ -21,7 +21,7 @@ import { RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { RetentionRunner } from "./retention/retention-runner.ts";
 import { rateWindowsPrefix } from "./topics/rows.ts";
-import type { DeliveryOutcomeWriter } from "./deliveries/settler.ts";
+import type { DeliveryOutcomeWriter } from "./deliveries/delivery-outcome-writer.ts";
 import { loadPartition } from "./topics/partition-checkpoint.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicRow } from "./topics/topic.ts";

@@ -7,7 +7,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { removeAllKeys } from "./generic.ts";
 import { keyNameFromHeader } from "./header.ts";
-import { readKeyForTransfer, replaceKey } from "./key-copies.ts";
+import { readKeyForTransfer, replaceKey } from "./key-transfer.ts";
 import type { KeyContext } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 

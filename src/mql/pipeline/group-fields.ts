@@ -13,7 +13,7 @@ import { isDecoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
-import { TopLevelFieldReader } from "./field-slots.ts";
+import { TopLevelFieldReader } from "./top-level-field-reader.ts";
 import { isSlowToCompare } from "./group-key.ts";
 import type { StageContext } from "./stage.ts";
 import { unionOfFields, variablesOf } from "./stage.ts";

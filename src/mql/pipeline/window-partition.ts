@@ -14,7 +14,7 @@ import {
   computeInSlices,
   unfinished,
 } from "../pauses.ts";
-import { SpillingDocumentBuffer } from "../spill/spool.ts";
+import { SpillingDocumentBuffer } from "../spill/document-buffer.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
 import { StageMemoryTracker } from "./stage-memory.ts";

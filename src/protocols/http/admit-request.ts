@@ -4,7 +4,7 @@
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { LimitEnforcer, RequestScope } from "../../engine/limits/limits.ts";
-import { CountedConnection } from "../../engine/limits/connection-slot.ts";
+import { CountedConnection } from "../../engine/limits/counted-connection.ts";
 import type { HttpBackend } from "./route.ts";
 
 interface BusyConnection {

@@ -15,7 +15,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { CronosError, errorCodes, toCronosError } from "../../base/errors.ts";
 import { abbreviateValue } from "../../base/invalid-argument.ts";
-import { redactUrlSecrets } from "../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../base/redact-url.ts";
 import { object, oneOf, optional, string } from "./schema.ts";
 
 /**

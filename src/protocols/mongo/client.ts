@@ -2,7 +2,7 @@
 import type { AccessDenial } from "../../engine/auth/access-request.ts";
 import { isPasswordless } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
-import { CountedConnection } from "../../engine/limits/connection-slot.ts";
+import { CountedConnection } from "../../engine/limits/counted-connection.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";

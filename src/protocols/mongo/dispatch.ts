@@ -9,7 +9,7 @@ import { readDocument } from "../../bson/read.ts";
 
 import { encodeDocument } from "../../bson/write.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import { changeStreamScope } from "../../engine/operations/pipeline-needs.ts";
+import { changeStreamScope } from "../../engine/operations/pipeline-resources.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";

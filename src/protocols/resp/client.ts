@@ -5,7 +5,7 @@ import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
-import { CountedConnection } from "../../engine/limits/connection-slot.ts";
+import { CountedConnection } from "../../engine/limits/counted-connection.ts";
 import {
   baseNamespacePath,
   databaseOfPath,

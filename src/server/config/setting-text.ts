@@ -1,5 +1,5 @@
 /** Formats the values of settings as text, for comparison and for display. */
-import { REDACTED_TEXT } from "../../base/masked-url.ts";
+import { REDACTED_TEXT } from "../../base/redact-url.ts";
 import { redactNatsAddresses } from "../../log/jetstream/nats-address.ts";
 import { formatHost } from "./allowed-hosts.ts";
 import { settingDeclarations } from "./declaration.ts";

@@ -4,7 +4,7 @@
  * an exporter silently replaces an invalid endpoint with its default.
  */
 import { invalidField } from "../../base/invalid-argument.ts";
-import { redactUrlSecrets } from "../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../base/redact-url.ts";
 
 const exporterNames = ["otlp", "console", "none"] as const;
 const protocols = ["http/protobuf", "http/json", "grpc"] as const;

@@ -18,7 +18,7 @@ import { ReplicaDocuments, isDocumentRead } from "../documents/replica-documents
 import { ReplicaTopics, isTopicRead } from "../topics/replica-topics.ts";
 import type { TopicPartitions } from "../topics/replica-topics.ts";
 import { servePoints } from "../points/serve-points.ts";
-import { CrossShardKeyAdmin } from "../keys/all-keys.ts";
+import { CrossShardKeyAdmin } from "../keys/cross-shard-key-admin.ts";
 import { createRoutedKeys } from "../keys/routed-keys.ts";
 import type { WithCoordinator } from "../keys/routed-keys.ts";
 import { createRoutedZMap } from "../keys/routed-zmap.ts";

@@ -38,8 +38,8 @@ interface Calls {
 
 export class ChangeOutbox {
   /**
-   * True while first-watch.ts runs an operation that starts a change history. That operation may
-   * store changes although nothing is watched yet.
+   * True while change-history-starter.ts runs an operation that starts a change history. That
+   * operation may store changes although nothing is watched yet.
    */
   isBeginning = false;
   readonly #host: Host;

@@ -15,7 +15,7 @@ import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { placementOf, shardOfDocument } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { duplicateIdsError } from "./settled-duplicates.ts";
+import { duplicateIdsError } from "./confirmed-duplicates.ts";
 
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 

@@ -22,11 +22,11 @@ import type {
   DocumentCursor,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { TimeSlicedReader } from "../../engine/documents/step-reader.ts";
+import { TimeSlicedReader } from "../../engine/documents/time-sliced-reader.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
 import { writePipelineOutput } from "../../engine/documents/write-results.ts";
-import { bucketsInPipeline } from "../../engine/operations/pipeline-needs.ts";
+import { bucketsInPipeline } from "../../engine/operations/pipeline-resources.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import {
   bucketMovedError,
@@ -53,7 +53,7 @@ import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { BucketRoutes } from "./bucket-routes.ts";
-import { isRemoteBucket } from "./catalog-copy.ts";
+import { isRemoteBucket } from "./catalog-replicator.ts";
 import { shardOfNewDocument } from "./divided-insert.ts";
 import type { DividedReads } from "./divided-reads.ts";
 import { openNamespaceContext } from "./documents-host.ts";

@@ -22,7 +22,7 @@ import type {
 import { InMemoryCursor } from "../../engine/documents/equality-lookup.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
 import { collationOf, createQueryContext } from "../../engine/documents/selection.ts";
-import { TimeSlicedReader } from "../../engine/documents/step-reader.ts";
+import { TimeSlicedReader } from "../../engine/documents/time-sliced-reader.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import { placementOf, shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";

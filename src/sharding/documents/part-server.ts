@@ -24,7 +24,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
-import type { CatalogReplicator } from "./catalog-copy.ts";
+import type { CatalogReplicator } from "./catalog-replicator.ts";
 import { isWriteCall, openNamespaceContext } from "./documents-host.ts";
 import type { DocumentCallName, DocumentsHost, DocumentResultOf } from "./documents-host.ts";
 import type { TransactionAddress } from "./id-lookups.ts";

@@ -24,7 +24,7 @@ import type { DurableSnapshot } from "../../engine/sessions/call-context.ts";
 import { documentsPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
-import type { QueuedRowLock } from "../transactions/held-rows.ts";
+import type { QueuedRowLock } from "../transactions/row-locks.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 

@@ -10,7 +10,7 @@ import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
-import { RowLocks } from "../transactions/held-rows.ts";
+import { RowLocks } from "../transactions/row-locks.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
 import { isWriteCall } from "./documents-host.ts";

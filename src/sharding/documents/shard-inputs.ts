@@ -4,7 +4,7 @@
  */
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { RemoteQueryInputs } from "../../engine/documents/step-reader.ts";
+import type { RemoteQueryInputs } from "../../engine/documents/time-sliced-reader.ts";
 import type { Steps, Pausable } from "../../mql/steps.ts";
 
 /** The size of the first read, which fits in the batch that arrived with the cursor. */

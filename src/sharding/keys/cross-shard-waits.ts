@@ -23,7 +23,7 @@ import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { LockPlan } from "./several-keys.ts";
-import { runAcrossShards } from "./cross-shard-work.ts";
+import { runAcrossShards } from "./cross-shard-key-runner.ts";
 
 /**
  * The longest time for which later waiters on a key are blocked while the first waiter's process,

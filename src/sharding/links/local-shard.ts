@@ -14,7 +14,7 @@ import type { SharedKeyState } from "../../engine/keys/shared-key-state.ts";
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
 import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { RowLocks } from "../transactions/held-rows.ts";
+import type { RowLocks } from "../transactions/row-locks.ts";
 import type { KeyLocks } from "../transactions/key-locks.ts";
 import type { SlotRoutes } from "../placement/routes.ts";
 import type { BackgroundTasks } from "./background-tasks.ts";

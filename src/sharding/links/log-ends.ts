@@ -114,8 +114,8 @@ export class LogEndGuard implements LinkHandshake {
   admits(other: number, greeting: unknown): boolean {
     const { links, shard } = this.#own;
     const { identity, own: theirs, yours, isRefused } = greeting as Greeting;
-    // A shard with the wrong identity is refused by meta-copy.ts. Its stored positions refer to
-    // other logs, so they are not compared.
+    // A shard with the wrong identity is refused by meta-row-replicator.ts. Its stored positions
+    // refer to other logs, so they are not compared.
     if (haveIdentityMismatch([links.own, this.#identity], [other, identity])) return true;
     const own = this.#endFor(other);
     const heard = this.#storedEndOf(other);

@@ -6,7 +6,7 @@
  */
 import { keyAfterPrefix, encodeKeyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { ElementRow } from "../../models/keys/key-copies.ts";
+import type { ElementRow } from "../../models/keys/key-transfer.ts";
 import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";

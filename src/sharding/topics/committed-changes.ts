@@ -21,7 +21,7 @@ import type { LocalShard } from "../links/local-shard.ts";
 import type { StoredChange, StoredChanges } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
 import type { TopicChangeResult } from "./topic-change.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShard, "held"> };
 

@@ -13,7 +13,7 @@ import type {
 import { deliveryBytes } from "./hosted-streams.ts";
 import type { TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
 import { SharedCreditWindow } from "./shared-window.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 /** The number of bytes that the consumer reads between two flow control reports to a shard. */
 const READ_BYTES = 256 * 1024;

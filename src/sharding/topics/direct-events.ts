@@ -13,7 +13,7 @@ import type {
   EncodedSubscriber,
   EncodedSubscription,
 } from "../../engine/events/encoded-events.ts";
-import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-take.ts";
+import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-poll.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, EventsServiceScope } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";

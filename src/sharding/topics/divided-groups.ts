@@ -15,7 +15,7 @@ import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events
 import { toSubscribeRequest } from "../../engine/events/subscribe-request.ts";
 import type { GroupIdentity, TopicPartCalls } from "./part-calls.ts";
 import type { TopicCalls } from "./topic-calls.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardsOfTopic } from "./topic-location.ts";
 
 export interface DividedGroupsDependencies extends Pick<

@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import { eventOperations } from "../../engine/operations/event-operations.ts";
-import type { EventOperation } from "../../engine/operations/event-row.ts";
+import type { EventOperation } from "../../engine/operations/define-event-operation.ts";
 import { implementOperations, methodInvoker } from "../../engine/operations/operation.ts";
 import { DirectEvents } from "./direct-events.ts";
 import type { DirectEventsDependencies } from "./direct-events.ts";

@@ -16,10 +16,10 @@ import type {
   EncodedSubscriber,
   EncodedSubscription,
 } from "../../engine/events/encoded-events.ts";
-import type { EventPollOptions } from "../../engine/events/event-take.ts";
+import type { EventPollOptions } from "../../engine/events/event-poll.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 /** The maximum bytes of events in flight to one subscriber. */
 const WINDOW_BYTES = 1024 * 1024;

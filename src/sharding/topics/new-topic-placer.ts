@@ -18,7 +18,7 @@ import type { LocalShard } from "../links/local-shard.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicMover } from "./topic-mover.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { isNewTopic } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 

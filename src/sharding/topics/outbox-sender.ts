@@ -16,10 +16,10 @@ import { DiscoveredLocks } from "../keys/discovered-locks.ts";
 import { LockPlan } from "../keys/several-keys.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { eventLockName } from "./held-topics.ts";
+import { eventLockName } from "./topic-locks.ts";
 import type { RoutedChanges } from "./routed-changes.ts";
 import type { TopicLocations } from "./topic-locations.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
 /** How long a read waits for outbox messages in flight. */

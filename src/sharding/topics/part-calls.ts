@@ -4,7 +4,7 @@ import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 /** Event ids, concatenated as UTF-8, with the end offset of each. */
 export interface PackedIds {

@@ -23,12 +23,12 @@ import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { TrialRunner } from "../transactions/prepared-writes.ts";
 import type { PreparedTransactions } from "../transactions/prepared.ts";
 import { CommittedChangeApplier } from "./committed-changes.ts";
-import { eventLockName, offsetsLockName, topicLockRange } from "./held-topics.ts";
+import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
 import { decodeChanges, encodeChanges } from "./stored-changes.ts";
 import type { StoredChange, StoredChanges } from "./stored-changes.ts";
 import { applyTopicChange, eventIdsOf, topicNameOf } from "./topic-change.ts";
 import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const FINISHER = "events";
 const endOfTrial = new Error("The changes were only tried");

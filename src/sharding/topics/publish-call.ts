@@ -6,7 +6,7 @@ import { encodePublishOptions, hasReplaceOption } from "../../engine/events/publ
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { splitEncodedBatch, mergeBatchReceipts } from "../../engine/events/batch-parts.ts";
+import { splitEncodedBatch, mergeBatchReceipts } from "../../engine/events/batch-splitting.ts";
 import type {
   BatchReceipt,
   PublishOptions,

@@ -1,7 +1,7 @@
 /**
  * Sends published events from any process to the shards of their partitions. Events of a divided
  * topic go through the meta shard if their ids could exist on another shard (see
- * checked-publishes.ts).
+ * deduplicating-publisher.ts).
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventErrorNumber } from "../../models/events/messages/event-error.ts";

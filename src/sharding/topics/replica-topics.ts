@@ -15,7 +15,7 @@ import { isRemoteTopic, TopicLocations } from "./topic-locations.ts";
 import { serveTopicReads, ShardedTopicReads } from "./sharded-topic-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
 import { TopicCounts } from "./topic-counts.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { topicsByShard, partitionsOn, locationOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import { TopicRoutes } from "./topic-routes.ts";

@@ -42,7 +42,7 @@ import { isRemoteTopic } from "./topic-locations.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import { batchCreationChanges, splitChangeByShard, topicNameOf } from "./topic-change.ts";
 import type { TopicChangeResult, ShardTopicChange, TopicChange } from "./topic-change.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { isNewTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { PlacementCalls } from "./topic-placer.ts";

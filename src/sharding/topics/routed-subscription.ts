@@ -24,7 +24,7 @@ import type { DividedGroups } from "./divided-groups.ts";
 import type { HostedStreams, TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicCalls } from "./topic-calls.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";

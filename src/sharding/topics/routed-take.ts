@@ -1,8 +1,8 @@
 /** Implements take(), which polls a topic for events, on whichever shards have the topic. */
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
-import { POLL_BYTES_MAX } from "../../engine/events/event-take.ts";
-import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-take.ts";
+import { POLL_BYTES_MAX } from "../../engine/events/event-poll.ts";
+import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-poll.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { deliveryBytes } from "./hosted-streams.ts";
 import type { TopicStreamDependencies } from "./routed-subscription.ts";

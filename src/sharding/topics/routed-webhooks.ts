@@ -7,7 +7,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { RoutedEventsDependencies } from "./routed-events.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 

@@ -47,7 +47,7 @@ import { mergePages } from "./merge-pages.ts";
 import { startRoutedWatch } from "./routed-watch.ts";
 import type { TopicStreamDependencies } from "./routed-subscription.ts";
 import { runTaskStepOnShard } from "./step-on-shard.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 
 /**

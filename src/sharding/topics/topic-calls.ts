@@ -9,7 +9,7 @@ import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 /**
  * The names of the events API's asynchronous methods, whose arguments and results can be sent

@@ -37,7 +37,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { readShardIdentity } from "../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../engine/layout/rows.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { CopyProgress, CopiedRowBatch } from "../moves/row-sender.ts";
 import { movingTopicRows } from "./moving-topic.ts";

@@ -7,7 +7,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { sumFields } from "./merge-results.ts";
 import { perShardCountNames } from "./routed-events.ts";
 import type { TopicCalls } from "./topic-calls.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 /** The timeout after which a shard's last known counts are used. */

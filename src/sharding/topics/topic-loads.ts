@@ -5,7 +5,7 @@ import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/co
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { whyIndivisible } from "./topic-copier.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const REPORT_MS = 1_000;
 const REPLY_MS_MAX = 1_000;

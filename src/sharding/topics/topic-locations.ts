@@ -15,7 +15,7 @@ import {
 } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { locationOfTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { PausedCallKind, TopicRoutes } from "./topic-routes.ts";

@@ -20,7 +20,7 @@ import { runMove } from "../moves/run-move.ts";
 import { isRemoteTopic } from "./topic-locations.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicAssignment, NewTopic, TopicCopier } from "./topic-copier.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import {
   topicsByShard,
   partitionShardsOf,

@@ -15,7 +15,7 @@ import type { NewTopicPlacerDependencies } from "./new-topic-placer.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 import { loadUnitsOfTopic } from "./topic-units.ts";

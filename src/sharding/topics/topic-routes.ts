@@ -4,7 +4,7 @@
  * calls.
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { TopicRoutingDependencies } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { topicsByShard, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 

@@ -28,7 +28,7 @@ import { CommandAdmission } from "./command-admission.ts";
 import type { AdmissionHost, AdmissionState } from "./command-admission.ts";
 import type { CommitDecisions } from "./decisions.ts";
 import { InDoubtReads } from "./in-doubt-reads.ts";
-import type { QueuedRowLock } from "./held-rows.ts";
+import type { QueuedRowLock } from "./row-locks.ts";
 import { lockCovers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
 import { lockFootprintOf, commitStampPriorities } from "./lock-names.ts";
@@ -50,7 +50,7 @@ export interface BranchHost extends AdmissionHost {
 interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
   /**
    * The documents and events that the transaction uses. The set is complete only at prepare or
-   * commit. See held-rows.ts.
+   * commit. See row-locks.ts.
    */
   readonly rows: RowFootprint;
   claim: QueuedRowLock | undefined;

@@ -5,8 +5,8 @@
 import type { LinkService } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
-import { readExpectedNamespace } from "../../engine/keys/assumed-namespace.ts";
-import type { ExpectedNamespace } from "../../engine/keys/assumed-namespace.ts";
+import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
+import type { ExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";

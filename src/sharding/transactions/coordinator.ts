@@ -17,7 +17,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import type { ExpectedNamespace } from "../../engine/keys/assumed-namespace.ts";
+import type { ExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { TransactionBranch } from "./branch.ts";
 import type { BeginRequest, CommitResult } from "./branch-messages.ts";

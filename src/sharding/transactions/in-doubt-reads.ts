@@ -7,7 +7,7 @@
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { TransactionFootprint } from "../../shard/retry-priorities.ts";
 import type { LocalShard } from "../links/local-shard.ts";
-import { footprintsConflict } from "./held-rows.ts";
+import { footprintsConflict } from "./row-locks.ts";
 import type { LockRequest } from "./key-locks.ts";
 import { lockFootprintOf } from "./lock-names.ts";
 import type { PreparedTransactions } from "./prepared.ts";

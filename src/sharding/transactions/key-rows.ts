@@ -1,5 +1,6 @@
 /**
- * The owner's side of keys/cross-shard-work.ts: reads and writes rows of keys for another process.
+ * The owner's side of keys/cross-shard-key-runner.ts: reads and writes rows of keys for another
+ * process.
  */
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";

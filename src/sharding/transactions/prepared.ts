@@ -14,7 +14,7 @@ import type { Operation } from "../../shard/operation.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CommitDecisions } from "./decisions.ts";
-import type { RowLock } from "./held-rows.ts";
+import type { RowLock } from "./row-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { withoutQuotas } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";

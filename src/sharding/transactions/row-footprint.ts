@@ -1,4 +1,4 @@
-/** The rows of documents that an operation or a transaction uses: see held-rows.ts. */
+/** The rows of documents that an operation or a transaction uses: see row-locks.ts. */
 import type { Key } from "../../base/key.ts";
 import {
   bucketIdOfTotalsKey,

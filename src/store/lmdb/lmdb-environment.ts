@@ -23,7 +23,7 @@ import type { Database, RootDatabase, RootDatabaseOptions } from "lmdb";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { checkFreeDescriptors } from "../../ports/open-files.ts";
-import type { DamagedRowDescriber } from "../name-damage.ts";
+import type { DamagedRowDescriber } from "../storage-damage.ts";
 import { isDiskAlmostFull, lmdbError } from "./lmdb-errors.ts";
 import { checkLmdbFile, syncDirectory } from "./lmdb-file.ts";
 import { initialMemoryMapBytes } from "./map-size.ts";

@@ -3,7 +3,7 @@
  * layout.
  */
 import type { Key } from "../../base/key.ts";
-import { findCorruptByte } from "../../base/wrong-byte.ts";
+import { findCorruptByte } from "../../base/corrupt-byte.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
 export interface DamagedRow {

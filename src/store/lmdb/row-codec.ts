@@ -17,7 +17,7 @@ import { must } from "../../base/assert.ts";
 import { decodeLatin1 } from "../../base/buffer-view.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { StorageDamage, DamagedRowDescriber } from "../name-damage.ts";
+import type { StorageDamage, DamagedRowDescriber } from "../storage-damage.ts";
 import { rowChecksum } from "./row-checksum.ts";
 
 /** The size of the checksum that follows each stored value. */

@@ -7,7 +7,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../base-tree.ts";
-import type { DamagedRowDescriber } from "../name-damage.ts";
+import type { DamagedRowDescriber } from "../storage-damage.ts";
 import { onNextTick } from "../../ports/machine-time.ts";
 import { openEnvironment, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";

@@ -6,7 +6,7 @@
 import type { Key } from "../../base/key.ts";
 import { unpackKey } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
-import { GrowableInt32Array } from "./word-list.ts";
+import { GrowableInt32Array } from "./growable-int32-array.ts";
 
 /** A hash table slot has two words: a key's hash and its id. At most half of the slots are used. */
 const SLOT_WORDS = 2;

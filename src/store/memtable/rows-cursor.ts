@@ -4,7 +4,7 @@ import type { ValueOrTombstone } from "../base-tree.ts";
 import type { EntrySource } from "../merged-rows.ts";
 import { packKey } from "../packed-key.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
-import { SortedKeyCursor } from "./key-order.ts";
+import { SortedKeyCursor } from "./sorted-key-index.ts";
 import { UNWRITTEN } from "./versioned-rows.ts";
 import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
 

@@ -10,10 +10,10 @@
  */
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
-import { SortedKeyIndex } from "./key-order.ts";
+import { SortedKeyIndex } from "./sorted-key-index.ts";
 import { KeyTable } from "./key-table.ts";
 import { ValueArena } from "./value-arena.ts";
-import { GrowableInt32Array } from "./word-list.ts";
+import { GrowableInt32Array } from "./growable-int32-array.ts";
 
 /** The offsets of a state's words, relative to a key id or to a version. */
 const VERSION = -3;

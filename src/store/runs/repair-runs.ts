@@ -12,7 +12,7 @@
 import { crc32 } from "node:zlib";
 import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { findCorruptByte } from "../../base/wrong-byte.ts";
+import { findCorruptByte } from "../../base/corrupt-byte.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { changeAndSync } from "../../ports/whole-file.ts";
 import { loadManifest, temporaryManifestPath, saveManifest } from "./manifest.ts";

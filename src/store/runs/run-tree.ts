@@ -29,7 +29,7 @@ import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { ChainedRows } from "../chained-rows.ts";
 import type { ScanOpener } from "../chained-rows.ts";
-import type { DamagedRowDescriber } from "../name-damage.ts";
+import type { DamagedRowDescriber } from "../storage-damage.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
 import {
   isManifestName,

@@ -8,7 +8,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
-import type { DamagedRowDescriber } from "../name-damage.ts";
+import type { DamagedRowDescriber } from "../storage-damage.ts";
 import { OrderedTree } from "../ordered-tree.ts";
 import type { DeletedRanges } from "../range-tombstones.ts";
 import { PageCache } from "./page-cache.ts";

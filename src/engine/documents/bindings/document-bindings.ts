@@ -31,7 +31,7 @@ import { documentBindingGroupName } from "../../events/bound-groups.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
-import { TopicToBucketWriter } from "./bound-topic.ts";
+import { TopicToBucketWriter } from "./topic-to-bucket-writer.ts";
 import { checkBindingUpdate } from "./check-binding.ts";
 import { createEventWriter } from "./write-event.ts";
 

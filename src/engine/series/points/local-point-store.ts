@@ -1,6 +1,6 @@
 /** Implements `PointStore` on this shard's own storage. */
 import { unlimitedMemory } from "../../../influxql/memory-account.ts";
-import { addConditionInputColumns } from "../../../influxql/select/plan/collect-slots.ts";
+import { addConditionInputColumns } from "../../../influxql/select/plan/collect-input-columns.ts";
 import { bindMeasurement, createFieldFinder } from "../../../influxql/select/plan/groups.ts";
 import { Pacer } from "../../../influxql/select/plan/pacer.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";

@@ -5,7 +5,7 @@
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { restartPeriodOf, windowDependenciesOf } from "../../../influxql/seams.ts";
+import { restartPeriodOf, windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
 import { buildSelectAll } from "../../../influxql/select-all.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
@@ -21,7 +21,7 @@ import type { PointRemoval } from "../../../models/series/points/removal-note.ts
 import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { readsOwnResults } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
-import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { LatePointFilter } from "./late-windows.ts";
 import { parseTargetRejection } from "./rejection.ts";
 import type { TargetRejection } from "./rejection.ts";

@@ -1,6 +1,7 @@
 /**
  * Performs one run of a continuous query. It computes a time span and, if results depend on
- * neighbouring windows (influxql/seams.ts), also the affected windows around it, in rings:
+ * neighbouring windows (influxql/window-dependencies.ts), also the affected windows around it, in
+ * rings:
  *
  *   … ring 2 │ ring 1 │ span │ ring 1 │ ring 2 …
  *
@@ -11,7 +12,7 @@
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { GroupNameAndTags } from "../../../influxql/result.ts";
-import { maxBridgedGapNs, windowDependenciesOf } from "../../../influxql/seams.ts";
+import { maxBridgedGapNs, windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
 import { maxWindowLengthNs, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { GroupByInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";

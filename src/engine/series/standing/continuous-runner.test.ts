@@ -14,7 +14,7 @@ import {
   LATE_RECOMPUTE_DELAY_MS,
   RECOMPUTE_PAUSE_MS_MAX,
   FAILED_RUN_RETRY_MS,
-} from "./continuous-results.ts";
+} from "./continuous-result-updater.ts";
 import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { SeriesFeed } from "../results/series-feed.ts";

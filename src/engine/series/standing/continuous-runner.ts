@@ -1,6 +1,6 @@
 /**
  * Runs continuous queries on their schedule (continuous-schedule.ts), including the runs that were
- * missed while the database was closed. continuous-results.ts handles late points.
+ * missed while the database was closed. continuous-result-updater.ts handles late points.
  *
  * A query's row stores its text and its progress:
  *
@@ -33,7 +33,7 @@ import {
   ContinuousResultUpdater,
   FAILED_RUN_RETRY_MS,
   WINDOWS_PER_RUN_MAX,
-} from "./continuous-results.ts";
+} from "./continuous-result-updater.ts";
 
 export class ContinuousQueryRunner {
   readonly #options: ContinuousRunnerOptions;

@@ -6,7 +6,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import { findStoredPoints } from "../points/point-views.ts";
 import type { PointsBySeriesAndTime } from "../points/point-views.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { SeriesTimestamps, TargetPoints } from "./continuous-parts.ts";
+import type { SeriesTimestamps, TargetPoints } from "./continuous-dependencies.ts";
 
 interface TargetPointDependencies {
   readonly shard: Shard;

@@ -17,7 +17,7 @@ import { compileInterval } from "../../../influxql/select/compile/compile-interv
 import { windowOf } from "../../../influxql/select/compile/windows.ts";
 import { targetMeasurementName, writeSelectInto } from "../results/into.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
-import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import { enclosingTimeSpan } from "./continuous-schedule.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { StaleResultRemover, seriesMapKey } from "./stale-results.ts";

@@ -14,7 +14,7 @@ import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts"
 import { measurementNamed, buildSelectAll } from "../../../influxql/select-all.ts";
 import { chunkToTargetLines, targetMeasurementName, tagsOfRow } from "../results/into.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
-import type { ContinuousQueryDependencies, SeriesTimestamps } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies, SeriesTimestamps } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 

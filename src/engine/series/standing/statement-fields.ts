@@ -4,7 +4,7 @@ import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression, childExpressions } from "../../../influxql/walk.ts";
 import { measurementsIn } from "../results/statement-sources.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
-import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 
 interface SchemaContext {
   readonly place: StatementDefaults;

@@ -11,7 +11,7 @@
  * loops points back (loop-probes.ts) counts as unreachable.
  */
 import { toCronosError } from "../../../base/errors.ts";
-import { redactUrlSecrets } from "../../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../../base/redact-url.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";

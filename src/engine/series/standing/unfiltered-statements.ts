@@ -5,7 +5,7 @@
 import type { BinaryOperator, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
-import { windowDependenciesOf } from "../../../influxql/seams.ts";
+import { windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import { tagColumnsOf } from "../results/into.ts";

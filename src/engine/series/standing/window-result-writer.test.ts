@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { createWindowResultWriter } from "./window-result-writer.ts";
 

@@ -10,7 +10,7 @@ import type { GroupByInterval } from "../../../influxql/select/compile/windows.t
 import { anyExpression } from "../../../influxql/walk.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
 import { targetMeasurementName, tagColumnsOf, writeSelectInto } from "../results/into.ts";
-import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { expandedFieldsWrittenBy } from "./statement-fields.ts";
 import { StaleResultRemover } from "./stale-results.ts";

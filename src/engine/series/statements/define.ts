@@ -2,7 +2,7 @@
  * Executes the CREATE, ALTER and DROP statements for databases, policies, continuous queries,
  * subscriptions and bindings, and ALTER MEASUREMENT.
  */
-import { redactUrlSecrets } from "../../../base/masked-url.ts";
+import { redactUrlSecrets } from "../../../base/redact-url.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printExpression } from "../../../influxql/print-expression.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";

@@ -1,7 +1,7 @@
 /** Applies SLIMIT and SOFFSET to the series of a SELECT. */
 import { compareKeys } from "../../../base/key.ts";
 import type { SelectStatement } from "../../ast.ts";
-import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import { MemoryScope } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { ResultGroup } from "./groups.ts";

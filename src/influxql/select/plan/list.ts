@@ -2,7 +2,7 @@
  * Lazy sequences: an item is created when it is requested. A query over very many series holds a
  * few numbers for each; the objects of a series only exist while it is read.
  */
-import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { PausableWork } from "./pacer.ts";
 
 export interface RandomAccessList<T> extends Iterable<T> {

@@ -4,7 +4,7 @@
  * of a series on demand.
  */
 import { compareKeys } from "../../../base/key.ts";
-import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { Tags } from "../../select-data.ts";
 import type { PausableWork } from "./pacer.ts";

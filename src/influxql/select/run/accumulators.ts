@@ -8,7 +8,7 @@ import type { ColumnSummary } from "../../../models/series/columns/series-scan.t
 import type { Int } from "../../functions/int64.ts";
 import { addInt, subtractInt } from "../../functions/int64.ts";
 import { sequentialIndexes } from "../../functions/order-statistics.ts";
-import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import { intOf } from "../../functions/point-function.ts";
 import type { MemoryAccount } from "../../memory-account.ts";

@@ -4,7 +4,7 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { JoinType } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { Tags } from "../../select-data.ts";
 import type { SourceColumns } from "../plan/expand.ts";

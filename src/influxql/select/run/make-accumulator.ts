@@ -10,7 +10,7 @@ import {
   sequentialIndexes,
   standardDeviation,
 } from "../../functions/order-statistics.ts";
-import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { Accumulator, AggregateResult, CollectedPoints, CollectMode } from "./accumulators.ts";
 import {

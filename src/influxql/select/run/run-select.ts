@@ -5,7 +5,7 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, SelectStatement } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { SelectContext, Value } from "../../result.ts";
 import type { AggregateSettings } from "./aggregate.ts";
@@ -17,7 +17,7 @@ import {
   collectInputColumns,
   selectedInputColumns,
   tieBreakColumnIndexes,
-} from "../plan/collect-slots.ts";
+} from "../plan/collect-input-columns.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import { planGroups } from "../plan/groups.ts";
 import { limitSeries } from "../plan/limit-series.ts";
@@ -29,7 +29,7 @@ import type { SelectPlan, InputColumn } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { RowBuilder, inputColumnIndex, createRowState } from "./row-builder.ts";
 import { RowFilter } from "./row-filter.ts";
-import { IncrementalAggregator } from "./seamless-calls.ts";
+import { IncrementalAggregator } from "./incremental-aggregator.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
@@ -159,7 +159,7 @@ export class SelectRun {
 
   /**
    * Yields the rows of a group in batches, with the time as the first column. A SELECT that is
-   * computed one time span at a time (seams.ts) yields only the rows within `wanted`.
+   * computed one time span at a time (window-dependencies.ts) yields only the rows within `wanted`.
    */
   async *rows(group: ResultGroup, wanted?: TimeBounds): AsyncGenerator<Rows> {
     const { memory, seamless } = this.#settings.context;
@@ -184,8 +184,8 @@ export class SelectRun {
   }
 
   /**
-   * For a SELECT that is computed one time span at a time (seams.ts), returns the windows whose
-   * rows depend on the group's points in `span`.
+   * For a SELECT that is computed one time span at a time (window-dependencies.ts), returns the
+   * windows whose rows depend on the group's points in `span`.
    */
   async affectedWindows(group: ResultGroup, span: TimeWindow): Promise<TimeWindow> {
     const bounds = this.#within({ from: span.start, to: span.end - 1n });

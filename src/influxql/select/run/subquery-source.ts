@@ -12,7 +12,7 @@ import type { SourceColumns } from "../plan/expand.ts";
 import { higherPrecedenceType } from "../compile/types.ts";
 import { selectedColumnName } from "../compile/column-names.ts";
 import type { RowGroup, RowSource } from "../plan/row-source.ts";
-import { selectedInputColumns, tieBreakColumnIndexes } from "../plan/collect-slots.ts";
+import { selectedInputColumns, tieBreakColumnIndexes } from "../plan/collect-input-columns.ts";
 import type { RandomAccessList } from "../plan/list.ts";
 import { mapList } from "../plan/list.ts";
 import type { PausableWork } from "../plan/pacer.ts";

@@ -1,8 +1,8 @@
 /**
  * A timeline represents the values of a call for one group over all time, and can be read for any
- * span (see seams.ts). Timelines nest like calls: derivative(mean(v)) with FILL(previous) is a
- * transformed timeline over a filled timeline over the per-window means. Each fetches from its
- * input the values that it needs from outside the span.
+ * span (see window-dependencies.ts). Timelines nest like calls: derivative(mean(v)) with
+ * FILL(previous) is a transformed timeline over a filled timeline over the per-window means. Each
+ * fetches from its input the values that it needs from outside the span.
  *
  * Spans consist of whole windows.
  */

@@ -1,7 +1,7 @@
 /** Builds the timeline (timeline.ts) of a point function such as difference() or integral(). */
 import type { FunctionLookback } from "../../functions/function-lookback.ts";
 import type { EmitPoint, PointFunction } from "../../functions/point-function.ts";
-import { restartPeriodOf } from "../../seams.ts";
+import { restartPeriodOf } from "../../window-dependencies.ts";
 import { windowOf } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
 import { runWithoutPausing } from "../plan/pacer.ts";

@@ -1,7 +1,7 @@
 /**
  * Chooses the sources of candidate documents for a query (source.ts), using only the filter and the
- * index definitions. There are no statistics: if several sources remain, race.ts finds the best
- * source while the query runs.
+ * index definitions. There are no statistics: if several sources remain, competing-sources.ts finds
+ * the best source while the query runs.
  */
 import { orderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";

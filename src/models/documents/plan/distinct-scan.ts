@@ -16,7 +16,7 @@ import { choosePlan } from "./choose-plan.ts";
 import type { PlanRequest } from "./choose-plan.ts";
 import { conditionsOf } from "./conditions.ts";
 import { prefixEnd } from "./key-ranges.ts";
-import { ROWS_PER_YIELD } from "./race.ts";
+import { ROWS_PER_YIELD } from "./competing-sources.ts";
 import { rowsPassingChecks, entryFieldOffsets } from "./read-entries.ts";
 import { fetchIfMatching } from "./scan.ts";
 import type { ScanContext } from "./scan.ts";

@@ -19,7 +19,7 @@ import { nearestDocuments } from "../search/nearest-documents.ts";
 import type { NearSearch } from "../search/nearest-documents.ts";
 import { indexHasAllMatches } from "./access-path.ts";
 import type { QueryRequirements } from "./access-path.ts";
-import { ROWS_PER_YIELD } from "./race.ts";
+import { ROWS_PER_YIELD } from "./competing-sources.ts";
 import type { ReadContext } from "./read-entries.ts";
 import { searchConditionsOf } from "./search-paths.ts";
 import { entriesOfSource, LOOK_AHEAD_ENTRIES } from "./source.ts";

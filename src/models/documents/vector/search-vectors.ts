@@ -26,7 +26,7 @@ import type { ReadPlan, ScanContext } from "../plan/scan.ts";
 import type { CandidateSource } from "../plan/source.ts";
 import { ROW_PREFIX_BYTES, rowRangeOfPrefix, vectorRowPrefix } from "../rows.ts";
 import { scoreFunctions } from "./distance.ts";
-import type { VectorBlock } from "./vector-image.ts";
+import type { VectorBlock } from "./in-memory-vectors.ts";
 import { extractVector } from "./vector-index.ts";
 import type { VectorDefinition } from "./vector-index.ts";
 

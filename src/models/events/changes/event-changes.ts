@@ -27,12 +27,12 @@ import { findEventsById, dedupHashesOf, newestEventOf } from "../dedup/find-even
 import { isOlderOrigin, isIdRemembered } from "../dedup/known-id.ts";
 import type { EventOrigin } from "../dedup/known-id.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { FiredEventEditor } from "./fired-changes.ts";
-import type { FiredEventEditorHooks } from "./fired-changes.ts";
+import { FiredEventEditor } from "./fired-event-editor.ts";
+import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
 import type { LongReadRunner, EventLoopYield } from "../topics/long-reads.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { PendingEventEditor } from "./pending-changes.ts";
-import type { EventChange, PendingEventEditorHooks } from "./pending-changes.ts";
+import { PendingEventEditor } from "./pending-event-editor.ts";
+import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";

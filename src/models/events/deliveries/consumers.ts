@@ -27,7 +27,7 @@ import { randomName } from "../groups/random-name.ts";
 import type { DeliveryResponseHandler } from "./delivery-responses.ts";
 import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { reclaimDeliveries } from "./returning-member.ts";
-import type { DeliveryOutcomeWriter } from "./settler.ts";
+import type { DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";

@@ -13,11 +13,11 @@ import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
-import type { LeftoverCrashMarkers } from "./work-mark-file.ts";
+import type { LeftoverCrashMarkers } from "./crash-marker-file.ts";
 import { groupOfDelivery, takeQueuedEvent } from "./delivery-lookup.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
-import type { DeliveryOutcomeWriter } from "./settler.ts";
-import type { CrashMarker } from "../groups/work-mark.ts";
+import type { DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
+import type { CrashMarker } from "../groups/crash-marker.ts";
 
 /** The error stored for an attempt that was interrupted by the end of the process. */
 export const processEndedMessage =

@@ -21,7 +21,7 @@ import {
 } from "./delivery-errors.ts";
 import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
 import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
-import type { DeliveryOutcome, DeliveryOutcomeWriter } from "./settler.ts";
+import type { DeliveryOutcome, DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { Topic } from "../topics/topic.ts";
 
 export interface DeliveryResponseDependencies {

@@ -11,7 +11,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm } from "../timing/alarm.ts";
-import { CancelledDeliveryTracker } from "./cancelled-work.ts";
+import { CancelledDeliveryTracker } from "./cancelled-delivery-tracker.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Delivery } from "../groups/group.ts";
 import type {

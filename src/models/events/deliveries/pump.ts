@@ -7,12 +7,12 @@
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { DeliveryBatchBuilder } from "../groups/draft.ts";
-import type { DeliverySelection } from "../groups/draft.ts";
+import { DeliveryBatchBuilder } from "../groups/delivery-batch-builder.ts";
+import type { DeliverySelection } from "../groups/delivery-batch-builder.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group, GroupMember } from "../groups/group.ts";
-import { OrderedDeliveryBuilder } from "../groups/ordered-draft.ts";
-import type { OrderedDeliveryBuilderOptions } from "../groups/ordered-draft.ts";
+import { OrderedDeliveryBuilder } from "../groups/ordered-delivery-builder.ts";
+import type { OrderedDeliveryBuilderOptions } from "../groups/ordered-delivery-builder.ts";
 import { parkEvents } from "../groups/park.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import { DeliveryBalancer } from "./balancer.ts";

@@ -13,7 +13,7 @@ import type {
 import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
 import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
-import type { DeliveryOutcome } from "./settler.ts";
+import type { DeliveryOutcome } from "./delivery-outcome-writer.ts";
 
 interface Model extends Pick<
   DeliveryResponseDependencies,

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { readEventTag } from "../messages/tag-of.ts";
+import { readEventTag } from "../messages/read-event-tag.ts";
 import { deadLetterKeyToBlockerKey, blockersPrefix, prefixEnd } from "../topics/rows.ts";
 import { deadLetterBlockingTag } from "./group-limits.ts";
 import type { Group } from "./group.ts";

@@ -1,5 +1,5 @@
 /** Counts a group's dead letters by error pattern and by due time. */
-import { TimeHistogram } from "../topics/time-counts.ts";
+import { TimeHistogram } from "../topics/time-histogram.ts";
 import { errorPattern } from "./error-pattern.ts";
 
 const PATTERNS_MAX = 1000;

@@ -2,7 +2,7 @@
  * Tracks a group's progress in one partition: which fired events are queued, delivered or finished
  * (settled).
  *
- * Fired events are read ahead into a list of ranges (span-list.ts). A failed event counts as
+ * Fired events are read ahead into a list of ranges (event-range-list.ts). A failed event counts as
  * finished there when its retry is written, because retries are delivered from separate rows
  * (retry-queue.ts).
  */
@@ -28,8 +28,8 @@ import { decodeFailedEvent } from "./retry.ts";
 import { deadLetterKey, positionKey } from "../topics/rows.ts";
 import type { CachedBlockOwner, GroupBlockCache } from "./group-block-cache.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import { EventRangeList } from "./span-list.ts";
-import type { GroupEventRange } from "./span-list.ts";
+import { EventRangeList } from "./event-range-list.ts";
+import type { GroupEventRange } from "./event-range-list.ts";
 import type { WatchedGroup } from "./row-watcher.ts";
 
 /** The maximum number of fired events that are read ahead into the in-memory queue. */

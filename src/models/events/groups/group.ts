@@ -25,10 +25,10 @@ import type { GroupLimiter } from "./limiter.ts";
 import { AdaptiveWindow } from "./adaptive-window.ts";
 import type { RetryRef } from "./retry-queue.ts";
 import { SentEvent } from "./sent-event.ts";
-import type { GroupEventRange } from "./span-list.ts";
+import type { GroupEventRange } from "./event-range-list.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { TrackedCrashMarker } from "./work-mark.ts";
+import type { TrackedCrashMarker } from "./crash-marker.ts";
 import type { RowTally } from "../topics/row-tally.ts";
 import type { DeadLetterCounts, DeadLetterIndexEntry } from "./dead-counts.ts";
 import type { KeyOrderIndex } from "./key-order.ts";
@@ -521,7 +521,7 @@ export class Delivery implements AlarmTarget {
   endsAt = 0;
   /**
    * The delivery's record in the crash-recovery file, if a handler in this process is running it.
-   * See work-mark-file.ts.
+   * See crash-marker-file.ts.
    */
   mark: TrackedCrashMarker | undefined;
   readonly #hooks: DeliveryHooks;

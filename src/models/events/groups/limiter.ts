@@ -9,12 +9,12 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
-import { StartLimiter, isRatePersisted } from "./gate.ts";
+import { StartLimiter, isRatePersisted } from "./start-limiter.ts";
 import { limitsPerKey } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { ClockReading } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
-import { readEventTag } from "../messages/tag-of.ts";
+import { readEventTag } from "../messages/read-event-tag.ts";
 
 /** The minimum number of per-key limiters at which the idle ones are discarded. */
 const SWEEP_GATES_MIN = 1024;

@@ -6,7 +6,7 @@ import { must } from "../../../base/assert.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { invalidArgument, describeValidNames } from "../../../base/invalid-argument.ts";
 import type { Random } from "../../../ports/random.ts";
-import { readEventTag } from "./tag-of.ts";
+import { readEventTag } from "./read-event-tag.ts";
 
 export const RETRY_TAG = "cronos.retry";
 const retryTagBytes = Buffer.from(RETRY_TAG);

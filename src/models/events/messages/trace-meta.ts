@@ -8,7 +8,7 @@ import type { TraceFields } from "../../../ports/trace-context.ts";
 import { eventErrorNumber, META_BYTES_MAX } from "./event-error.ts";
 import type { EventList } from "./event-list.ts";
 import { FieldReader } from "./field-reader.ts";
-import { readEventTag } from "./tag-of.ts";
+import { readEventTag } from "./read-event-tag.ts";
 
 const PAYLOAD = 3;
 const META = 5;

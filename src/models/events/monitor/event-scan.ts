@@ -1,7 +1,7 @@
 /**
  * Finds the events of a topic that match a filter, each event once, in slices of a few
- * milliseconds. It chooses the traversals (event-walks.ts) that cover the requested states, and
- * checks each visited event. Only a cursor is kept between two slices.
+ * milliseconds. It chooses the traversals (event-traversals.ts) that cover the requested states,
+ * and checks each visited event. Only a cursor is kept between two slices.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48, keyU48Max, keyU8 } from "../../../base/key.ts";
@@ -14,8 +14,8 @@ import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { findDueSpan } from "../topics/due-index.ts";
 import type { Topic } from "../topics/topic.ts";
-import { traverseEvents } from "./event-walks.ts";
-import type { VisitedEvent, EventTraversalKind, TraversalPosition } from "./event-walks.ts";
+import { traverseEvents } from "./event-traversals.ts";
+import type { VisitedEvent, EventTraversalKind, TraversalPosition } from "./event-traversals.ts";
 import { existingDeadLetterKey, retryOrParkedKey } from "./failed-rows.ts";
 
 /**

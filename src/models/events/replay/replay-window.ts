@@ -24,8 +24,8 @@ import { mergeDueIndexes, positionBefore } from "../changes/pending-merge.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import type { FiredLogZoneMap, FiredLogZone } from "./replay-zones.ts";
-import type { PartitionDueSpan } from "./span-set.ts";
-import { isSpanBefore, EarliestSpanHeap } from "./span-set.ts";
+import type { PartitionDueSpan } from "./earliest-span-heap.ts";
+import { isSpanBefore, EarliestSpanHeap } from "./earliest-span-heap.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import { readScheduleTime } from "../messages/schedule-time.ts";
 

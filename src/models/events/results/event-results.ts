@@ -13,7 +13,7 @@ import type { ChangedEvent } from "../changes/event-changes.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { combineGroupStates, isUnfinished } from "../changes/event-state.ts";
 import { FiredEventStateReader, isPending } from "../changes/fired-states.ts";
-import type { EventChange } from "../changes/pending-changes.ts";
+import type { EventChange } from "../changes/pending-event-editor.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";

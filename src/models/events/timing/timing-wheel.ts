@@ -23,7 +23,7 @@
 import { assert } from "../../../base/assert.ts";
 import { DueHeap } from "./due-heap.ts";
 import type { HeapEntry } from "./due-heap.ts";
-import { WheelSlotBitmap } from "./slot-bits.ts";
+import { WheelSlotBitmap } from "./wheel-slot-bitmap.ts";
 
 export interface TimingWheelOptions {
   /** The width of a slot in milliseconds. */

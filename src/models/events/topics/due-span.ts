@@ -1,5 +1,5 @@
 /** Defines due spans: runs of events with consecutive offsets and the same due time. */
-import { TimeHistogram } from "./time-counts.ts";
+import { TimeHistogram } from "./time-histogram.ts";
 
 /**
  * A range of events with consecutive offsets and the same due time, in the due index or about to

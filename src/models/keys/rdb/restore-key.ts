@@ -7,7 +7,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { Collection } from "../collection.ts";
 import { setFields } from "../hashes.ts";
 import { keyTypes } from "../header.ts";
-import { withoutNotifications } from "../key-copies.ts";
+import { withoutNotifications } from "../key-transfer.ts";
 import { KeyError } from "../key-error.ts";
 import { notifyKeyChanged, findHeaderForWrite, putExpiry, removeKey } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";

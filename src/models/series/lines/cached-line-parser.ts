@@ -10,7 +10,7 @@ import { FastLineParser } from "./fast-line-parser.ts";
 import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import { byte } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
-import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-shape.ts";
+import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-field-layout.ts";
 
 /** The maximum number of shard groups exported per measurement, around the one written last. */
 const EXPORTED_GROUPS_MAX = 32;

@@ -8,7 +8,7 @@ import { FastLineParser } from "./fast-line-parser.ts";
 import { fieldType } from "../columns/field-type.ts";
 import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import { Measurement } from "../catalog/measurement.ts";
-import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-shape.ts";
+import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-field-layout.ts";
 import { nanosecondPrecision } from "../catalog/precision.ts";
 import { WriteReport } from "./write-report.ts";
 

@@ -17,7 +17,7 @@ import type {
   CachedLineField,
   ShardGroupFieldLayout,
   MeasurementFieldLayout,
-} from "./measurement-shape.ts";
+} from "./measurement-field-layout.ts";
 import { inferPrecision } from "../catalog/precision.ts";
 import { beyondRetentionMessage } from "./write-report.ts";
 

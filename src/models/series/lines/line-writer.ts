@@ -34,8 +34,8 @@ import {
   binaryStringAt,
 } from "./line-scan.ts";
 import { timeColumnName, unescapeName, unescapeString, unescapeTag } from "./line-text.ts";
-import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-shape.ts";
-import type { CachedLineField } from "./measurement-shape.ts";
+import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-field-layout.ts";
+import type { CachedLineField } from "./measurement-field-layout.ts";
 import type { Field, Measurement } from "../catalog/measurement.ts";
 import type { PointTime } from "../catalog/precision.ts";
 import { FastTagParser } from "./fast-tag-parser.ts";

@@ -20,7 +20,7 @@
 import { assert, must } from "../../../base/assert.ts";
 import { fieldType } from "../columns/field-type.ts";
 import { windowOffsetOfSeconds, windowStartOfSeconds } from "../catalog/series-time.ts";
-import { NO_ROW, NewestRowBySeries } from "../index/series-table.ts";
+import { NO_ROW, NewestRowBySeries } from "../index/newest-row-by-series.ts";
 import type { RowShape } from "../lines/row-shape.ts";
 import { RowShapeTable } from "../lines/row-shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";

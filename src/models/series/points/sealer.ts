@@ -23,7 +23,7 @@ import {
   sealProgressKey,
 } from "../catalog/rows.ts";
 import { SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
-import { NO_ROW } from "../index/series-table.ts";
+import { NO_ROW } from "../index/newest-row-by-series.ts";
 
 /**
  * The work budget of one operation. Each row costs 1, and each series an additional SERIES_COST.

@@ -10,7 +10,7 @@ import {
   policyWindowsRange,
 } from "../catalog/rows.ts";
 import type { WindowId } from "../catalog/rows.ts";
-import { NO_ROW } from "../index/series-table.ts";
+import { NO_ROW } from "../index/newest-row-by-series.ts";
 import { readWindows } from "./window-stats.ts";
 
 const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationClasses };

@@ -7,7 +7,7 @@ import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { LimitEnforcer, RequestSender } from "../../../engine/limits/limits.ts";
-import { CountedConnection } from "../../../engine/limits/connection-slot.ts";
+import { CountedConnection } from "../../../engine/limits/counted-connection.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 

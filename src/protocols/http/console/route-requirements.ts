@@ -13,7 +13,7 @@ import {
 } from "../../../engine/auth/statistics-request.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { noTopics } from "../../../engine/operations/event-row.ts";
+import { noTopics } from "../../../engine/operations/define-event-operation.ts";
 import {
   consumerAccessRequests,
   topicAccessRequests,

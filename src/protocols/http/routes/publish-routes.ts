@@ -1,5 +1,5 @@
 /** The routes that publish a single event or a batch. */
-import { forEachInTimeSlices } from "../../../engine/common/in-slices.ts";
+import { forEachInTimeSlices } from "../../../engine/common/time-slices.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
 import { ValidatedEventBatch } from "../batch-inputs.ts";

@@ -6,7 +6,7 @@ import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { invalidField } from "../../../base/invalid-argument.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { EncodedSubscribeOptions } from "../../../engine/events/encoded-events.ts";
-import { resumeIdField } from "../../../engine/events/sent-position.ts";
+import { resumeIdField } from "../../../engine/events/resume-position-tracker.ts";
 import {
   deliveryOperations,
   eventOperations,

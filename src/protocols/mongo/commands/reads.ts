@@ -3,7 +3,7 @@ import { bsonTypes, documentOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { forEachInTimeSlices } from "../../../engine/common/in-slices.ts";
+import { forEachInTimeSlices } from "../../../engine/common/time-slices.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compareNowOrInSteps } from "../../../mql/compare-large.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";

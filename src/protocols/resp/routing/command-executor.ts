@@ -16,7 +16,7 @@ import { processEndedMessage } from "./forwarder.ts";
 import { RoutingContext } from "./routing-context.ts";
 import type { RoutingHost } from "./routing-context.ts";
 import { isWrite } from "./command-routes.ts";
-import { runWithDelayedReply } from "./run-after-holds.ts";
+import { runWithDelayedReply } from "./delay-blocking-replies.ts";
 import {
   runWhenAdmitted,
   connectionClosedError,

@@ -1,13 +1,13 @@
 /** Runs a blocking command whose keys are on several shards, outside any transaction. */
 import { must } from "../../../base/assert.ts";
-import { runAcrossShards } from "../../../sharding/keys/cross-shard-work.ts";
-import type { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-work.ts";
+import { runAcrossShards } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import type { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type { SentCommand } from "../command.ts";
 import { runWithoutBlocking, startBlocking } from "../commands/blocking.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { waitForDelayedNotifications } from "./run-after-holds.ts";
+import { waitForDelayedNotifications } from "./delay-blocking-replies.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { keyNames } from "./command-routes.ts";
 import { hasNamespace, replyWriterFor } from "./run-locally.ts";

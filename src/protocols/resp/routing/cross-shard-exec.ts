@@ -13,7 +13,7 @@
 import { must } from "../../../base/assert.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import { readExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
+import { readExpectedNamespace } from "../../../engine/keys/expected-namespace.ts";
 import {
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,

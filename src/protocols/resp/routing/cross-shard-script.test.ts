@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
-import { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-work.ts";
+import { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-key-runner.ts";
 
 test("scripts that compete for undeclared keys all succeed, also in MULTI", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, delayMsMax: 2 });

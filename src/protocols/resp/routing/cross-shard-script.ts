@@ -4,8 +4,8 @@
  * Lua cannot wait, so the script restarts whenever a command needs another process. Completed
  * commands are not repeated; their replies are replayed.
  *
- * Commands on keys run locally on fetched rows (cross-shard-work.ts). When a row is missing, the
- * script continues for a while with guessed replies, so that one fetch serves many commands. A
+ * Commands on keys run locally on fetched rows (cross-shard-key-runner.ts). When a row is missing,
+ * the script continues for a while with guessed replies, so that one fetch serves many commands. A
  * command on other data or on the whole keyspace ends the run, and is sent to its shards as in
  * BEGIN … COMMIT.
  */
@@ -15,11 +15,11 @@ import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
-import { runAcrossShards, unwrapOutcome } from "../../../sharding/keys/cross-shard-work.ts";
+import { runAcrossShards, unwrapOutcome } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type {
   AttemptOutcome,
   CrossShardKeyRunner,
-} from "../../../sharding/keys/cross-shard-work.ts";
+} from "../../../sharding/keys/cross-shard-key-runner.ts";
 import {
   reasonLocksNeeded,
   convertUnknownOutcomeToAbort,

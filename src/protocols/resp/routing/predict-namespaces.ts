@@ -4,8 +4,8 @@
  * predicted on this process's replica of the tree, and the commit fails if the prediction was
  * wrong.
  */
-import { readExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
-import type { ExpectedNamespace } from "../../../engine/keys/assumed-namespace.ts";
+import { readExpectedNamespace } from "../../../engine/keys/expected-namespace.ts";
+import type { ExpectedNamespace } from "../../../engine/keys/expected-namespace.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { accessDenial } from "../access.ts";
 import type { RespClient, SentCommand } from "../command.ts";

@@ -35,7 +35,7 @@ import type { ListeningServer } from "../resp-server.ts";
 import { recordCommandDuration, TIMING_SAMPLE_INTERVAL } from "../run-command.ts";
 import { resolveSubcommand } from "../subcommands.ts";
 import { abortOnFatalError } from "../transaction-failure.ts";
-import { runWithDelayedReply } from "./run-after-holds.ts";
+import { runWithDelayedReply } from "./delay-blocking-replies.ts";
 import {
   runWhenAdmitted,
   connectionClosedError,

@@ -6,7 +6,7 @@
  * ordered map, on topics, on single buckets, and on the meta shard's data. A command of a different
  * kind waits until all earlier commands have completed. So does a switch to another shard before or
  * after a script that may use undeclared keys. PUBLISH and key notifications are delayed instead;
- * see messages.ts and hold-if-overtaking.ts.
+ * see messages.ts and delay-notifications.ts.
  */
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { TransactionControl } from "../../../engine/sessions/session.ts";
@@ -30,7 +30,7 @@ import type { CrossShardHandler } from "./command-executor.ts";
 import { mayUseUndeclaredKeys } from "./confined-scripts.ts";
 import { DeferredEventCommand } from "./deferred-command.ts";
 import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
-import { delayNotificationsIfOvertaking } from "./hold-if-overtaking.ts";
+import { delayNotificationsIfOvertaking } from "./delay-notifications.ts";
 import { checkAllNodesSupport } from "./new-commands.ts";
 import { MULTIPLE_SHARDS } from "./routing-context.ts";
 import type { RoutingHost } from "./routing-context.ts";

@@ -12,7 +12,7 @@ import type { ShardForwarderHost } from "./forwarder.ts";
 import { keyArguments } from "./command-routes.ts";
 import { runWhenAdmitted, errorReply, captureReply } from "./run-locally.ts";
 import type { LocalShardSession } from "./run-locally.ts";
-import type { CrossProcessRespState } from "./shared-clients.ts";
+import type { CrossProcessRespState } from "./cross-process-state.ts";
 
 /** The placeholder shard number of a command whose keys are on several shards. */
 export const MULTIPLE_SHARDS = -1;

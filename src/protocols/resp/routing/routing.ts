@@ -24,7 +24,7 @@ import type { CommandBatch } from "./proxied-session.ts";
 import { SessionProxy } from "./session-proxy.ts";
 import { ShardCommandRouter } from "./router.ts";
 import type { ShardCommandRouterHost } from "./router.ts";
-import { CrossProcessRespState } from "./shared-clients.ts";
+import { CrossProcessRespState } from "./cross-process-state.ts";
 import { createPerShardArray } from "../../../cluster/links.ts";
 import { deliverToSubscribers } from "../messages.ts";
 import { toSerializableError } from "../transaction-failure.ts";

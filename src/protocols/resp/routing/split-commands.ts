@@ -3,12 +3,12 @@
  * transaction.
  *
  * Commands that treat each key independently are split by shard. Other commands, such as RENAME,
- * run their normal handler on rows fetched from the owning shards; see cross-shard-work.ts.
+ * run their normal handler on rows fetched from the owning shards; see cross-shard-key-runner.ts.
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { runPerShard, countAcrossShards, LockPlan } from "../../../sharding/keys/several-keys.ts";
-import { runAcrossShards } from "../../../sharding/keys/cross-shard-work.ts";
+import { runAcrossShards } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type { SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";

@@ -1,0 +1,417 @@
+/**
+ * Makes gRPC calls to a CronosDB server: looks up rpcs by name, retries calls where that is safe,
+ * and converts statuses to CronosErrors. server-channel.ts chooses among the server's addresses.
+ */
+import type { EventEmitter } from "node:events";
+import { status } from "@grpc/grpc-js";
+import type {
+  Client,
+  Metadata,
+  ClientDuplexStream,
+  ClientReadableStream,
+  ServiceError,
+  StatusObject,
+} from "@grpc/grpc-js";
+import { CronosError } from "../base/errors.ts";
+import { wasNotRun } from "../base/outcome.ts";
+import { directCallPath } from "../protocols/grpc/messages/direct-calls.ts";
+import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
+import {
+  errorFromStatus,
+  isServiceError,
+  toServiceError,
+} from "../protocols/grpc/messages/grpc-status.ts";
+import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
+import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
+import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import { targetOfCall } from "./call-target.ts";
+import type { CallTarget } from "./call-target.ts";
+import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
+import type { ClientConnection, ClientConnectionOptions } from "./client-connection.ts";
+import { addServerAddress } from "./connection-failure.ts";
+import { envelopeChannelOf } from "./envelope-channel.ts";
+import type { DirectRoutes } from "./direct-routes.ts";
+import type { ConnectTls } from "./connect-tls.ts";
+import {
+  isReadOnlyCall,
+  wasRejectedWithoutEffect,
+  isUnavailableError,
+  CallRetries,
+} from "./retries.ts";
+import { runInClientSpan, withTraceContext } from "./traced-calls.ts";
+import type { TracedRpc } from "./traced-calls.ts";
+import { attemptUnaryCall } from "./unary-call.ts";
+import type { CallOutcome, UnaryRequest } from "./unary-call.ts";
+
+/** Maps each stream to the connection that it uses. */
+const clients = new WeakMap<object, Client>();
+
+export interface CallOptions {
+  /** Cancels the call, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** Whether the call is idempotent. By default, only reads are. */
+  readonly isRepeatable?: boolean;
+  /**
+   * Whether the call may block indefinitely. Closing the connection does not wait for such calls.
+   */
+  readonly mayBlock?: boolean;
+  /** The topic of a publish, used to route the call to the topic's shard. */
+  readonly topic?: unknown;
+}
+
+export class RpcClient {
+  readonly #connection: ClientConnection;
+  readonly #metadata: Metadata;
+
+  private constructor(connection: ClientConnection, metadata: Metadata) {
+    this.#connection = connection;
+    this.#metadata = metadata;
+  }
+
+  /** Starts to connect to a server, or to one of several. */
+  static to(given: string | readonly string[], options: ClientConnectionOptions = {}): RpcClient {
+    const { connection, metadata } = openClientConnection(given, options);
+    return new RpcClient(connection, metadata);
+  }
+
+  /** The namespace in which calls run. "" is the user's home namespace. */
+  get namespace(): string {
+    return String(this.#metadata.get(namespaceHeader)[0] ?? "");
+  }
+
+  /**
+   * Returns an instance that shares this connection, and makes its calls in the given namespace.
+   */
+  inNamespace(name: string): RpcClient {
+    const metadata = this.#metadata.clone();
+    metadata.set(namespaceHeader, name);
+    return new RpcClient(this.#connection, metadata);
+  }
+
+  /** Whether the client was given more than one server address. */
+  get hasSeveralAddresses(): boolean {
+    return this.#connection.channel.addresses.length > 1;
+  }
+
+  /** The address of the server that is currently used. */
+  get address(): string {
+    return this.#connection.channel.address;
+  }
+
+  /** Resolves once connected. Rejects with UNAVAILABLE if there is no connection by `deadline`. */
+  ready(deadline: number, tls: boolean | ConnectTls = false): Promise<void> {
+    return waitUntilConnected(this.#connection, deadline, tls);
+  }
+
+  /** How long calls are retried while no server responds. */
+  get retryMs(): number {
+    return this.#connection.retryMs;
+  }
+
+  /** Creates the retry state for one call that should survive the loss of its server. */
+  retries(): CallRetries {
+    return new CallRetries(this.#connection);
+  }
+
+  /**
+   * Makes a unary call. A request that is a Buffer is already encoded. `Answer` is not checked, and
+   * must be the rpc's response type in the proto file.
+   */
+  // oxlint-disable-next-line max-params -- what is called, with what, and how
+  async call<Answer>(
+    service: ServiceName,
+    name: string,
+    request: object = {},
+    options: CallOptions = {},
+  ): Promise<Answer> {
+    const rpc = { service, name };
+    const { pending } = this.#connection;
+    pending.release();
+    if (options.mayBlock === true)
+      return runInClientSpan(rpc, () => this.#call(rpc, request, options));
+    pending.begin();
+    try {
+      return await runInClientSpan(rpc, () => this.#call<Answer>(rpc, request, options));
+    } finally {
+      pending.end();
+    }
+  }
+
+  /** Returns a signal that follows `outer`, and is also aborted by close(). */
+  beginWait(outer: AbortSignal | undefined): { readonly signal: AbortSignal; end(): void } {
+    const { waits, channel } = this.#connection;
+    outer?.throwIfAborted();
+    if (channel.isClosed) throw connectionClosed();
+    const wait = new AbortController();
+    const abort = (): void => wait.abort(outer?.reason);
+    outer?.addEventListener("abort", abort);
+    waits.add(wait);
+    const end = (): void => {
+      outer?.removeEventListener("abort", abort);
+      waits.delete(wait);
+    };
+    return { signal: wait.signal, end };
+  }
+
+  /** Defers `call` until this tick's microtasks have run or another call begins. */
+  hold(call: () => Promise<void>): void {
+    this.#connection.pending.hold(call);
+  }
+
+  /** Resolves when no unary call is in progress, except calls that may block. */
+  settled(): Promise<void> {
+    return this.#connection.pending.settled();
+  }
+
+  async #call<Answer>(
+    { service, name }: TracedRpc,
+    request: object,
+    options: CallOptions,
+  ): Promise<Answer> {
+    const { signal, isRepeatable = isReadOnlyCall(name, request) } = options;
+    const routes = this.#routes;
+    let target = routes && this.#targetOf(name, request, options);
+    if (target !== undefined && routes?.switching !== undefined) await routes.switching;
+    const { channel, clock, retryMs, publishRetryMs } = this.#connection;
+    const method = findRpcMethod(service, name);
+    const isPublish = name.startsWith("Publish");
+    const retries = new CallRetries({
+      channel,
+      clock,
+      retryMs: isPublish ? publishRetryMs : retryMs,
+    });
+    const calledAt = clock.monotonic();
+    // Tracks whether any attempt may have executed a write. The last error alone does not tell.
+    let mayHaveRun = false;
+    for (;;) {
+      signal?.throwIfAborted();
+      if (mayHaveRun && channel.isClosed) throw closedWithoutAnswer(name, channel.address);
+      const { client: home, address } = channel;
+      const owner = target === undefined ? undefined : routes?.clientFor(target);
+      const client = owner ?? home;
+      const asked = { method, request, metadata: withTraceContext(this.#metadata), signal };
+      const outcome = await (target === undefined
+        ? attemptUnaryCall(envelopeChannelOf(client), asked)
+        : this.#callCounted(client, owner ? direct(name, asked) : asked));
+      channel.recordStatus(client, "answer" in outcome ? status.OK : outcome.failure.code);
+      if ("answer" in outcome) return outcome.answer as Answer;
+      const { wasSent } = outcome;
+      // Copy the status before changing it, because all calls of an exchange share the object.
+      const ended = { ...outcome.failure };
+      addServerAddress(ended, address);
+      const failure = toServiceError(ended);
+      if (signal?.aborted === true) throw signal.reason;
+      const error = errorFromStatus(failure);
+      const isSafe = isRepeatable || !wasSent || wasRejectedWithoutEffect(error, name, request);
+      const isLost = error.code === "UNAVAILABLE";
+      const isDropped = channel.isClosed && ended.code === status.CANCELLED;
+      const isUnanswered = (isLost || isDropped) && wasSent && !wasNotRun(error);
+      mayHaveRun ||= isUnanswered && !isReadOnlyCall(name, request);
+      if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
+      // UNIMPLEMENTED on a direct connection means that it has reconnected to an older server
+      // version. The call is then retried on the main connection.
+      const isUnknown = owner !== undefined && ended.code === status.UNIMPLEMENTED;
+      if (isUnknown || (client !== home && isUnavailableError(error))) {
+        routes?.failed(client);
+        target = undefined;
+        if (isSafe || isUnknown) continue;
+      }
+      if (isSafe && (await retries.waitForRetry(error, wasSent ? undefined : calledAt))) continue;
+      throw mayHaveRun || (isLost && !isSafe) ? unknownOutcome(name, failure) : error;
+    }
+  }
+
+  /** The direct routes, or undefined unless the server has several shards. */
+  get #routes(): DirectRoutes | undefined {
+    const { channel, routes } = this.#connection;
+    // The server is sharded if it has sent a process token or a routing table. The token alone is
+    // not enough: after a failover it is missing until the first response.
+    const isSharded =
+      routes?.hasTable === true || envelopeChannelOf(channel.current).token !== undefined;
+    return isSharded && !channel.isClosed ? routes : undefined;
+  }
+
+  #targetOf(rpc: string, request: object, options: CallOptions): CallTarget | undefined {
+    const { topic, mayBlock = false } = options;
+    if (typeof topic === "string") return ["topic", this.namespace, topic];
+    return rpc === "Call" && !mayBlock ? targetOfCall(request as DataRequest) : undefined;
+  }
+
+  async #callCounted(client: Client, asked: UnaryRequest): Promise<CallOutcome> {
+    const sent = this.#connection.routes?.sent;
+    sent?.begin();
+    try {
+      return await attemptUnaryCall(envelopeChannelOf(client), asked);
+    } finally {
+      sent?.end();
+    }
+  }
+
+  /** Returns the direct connection to a topic's shard, or undefined to use the main connection. */
+  ownerOf(topic: string): Client | undefined {
+    const owner = this.#routes?.clientFor(["topic", this.namespace, topic]);
+    return owner === this.#connection.channel.current ? undefined : owner;
+  }
+
+  /** Starts a server-streaming call. */
+  read(service: ServiceName, name: string, request: object): ClientReadableStream<object> {
+    const method = findRpcMethod(service, name);
+    return this.#openStream((client) => {
+      return client.makeServerStreamRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        request,
+        withTraceContext(this.#metadata),
+      );
+    });
+  }
+
+  /** Starts a bidirectional streaming call. */
+  bidiStream(service: ServiceName, name: string): ClientDuplexStream<object, object> {
+    const method = findRpcMethod(service, name);
+    return this.#openStream((client) => {
+      return client.makeBidiStreamRequest(
+        method.path,
+        (request: object) =>
+          Buffer.isBuffer(request) ? request : method.requestSerialize(request),
+        method.responseDeserialize,
+        withTraceContext(this.#metadata),
+      );
+    });
+  }
+
+  /**
+   * Opens a bidirectional stream of messages that the caller encodes and decodes. The stream serves
+   * many callers, so it belongs to no trace.
+   */
+  stream(service: ServiceName, name: string, owner?: Client): ClientDuplexStream<Buffer, Buffer> {
+    const method = findRpcMethod(service, name);
+    return this.#openStream((client) => {
+      return client.makeBidiStreamRequest(method.path, asIs, asIs, this.#metadata);
+    }, owner);
+  }
+
+  /**
+   * Yields the responses of a server-streaming call. If the connection is lost before the first
+   * response, the request is retried where that is safe. Leaving the loop cancels the call.
+   */
+  async *responses(
+    { service, name }: TracedRpc,
+    request: object,
+    { signal, isRepeatable = false }: CallOptions = {},
+  ): AsyncGenerator<object, void, undefined> {
+    const retries = this.retries();
+    const calledAt = this.#connection.clock.monotonic();
+    let hasAnswered = false;
+    for (;;) {
+      signal?.throwIfAborted();
+      const stream = this.read(service, name, request);
+      const cancel = (): void => stream.cancel();
+      signal?.addEventListener("abort", cancel, { once: true });
+      try {
+        for await (const answer of stream) {
+          hasAnswered = true;
+          yield answer as object;
+        }
+        return;
+      } catch (failure) {
+        signal?.throwIfAborted();
+        if (!isServiceError(failure)) throw failure;
+        const error = errorFromStatus(failure);
+        const wasSent = this.wasSent(stream);
+        const isSafe = isRepeatable || !wasSent;
+        if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
+        if (!isSafe || hasAnswered) throw error;
+        if (!(await retries.waitForRetry(error, wasSent ? undefined : calledAt))) throw error;
+      } finally {
+        signal?.removeEventListener("abort", cancel);
+        cancel();
+      }
+    }
+  }
+
+  /** Returns whether the stream has reached a server, which may then have started the request. */
+  wasSent(stream: { getPeer(): string }): boolean {
+    const client = clients.get(stream);
+    return client === undefined || hasPeer(stream, client);
+  }
+
+  /**
+   * Fails over to another server, after this stream's server has reported that it is not the
+   * leader.
+   */
+  failOver(stream: object): void {
+    const client = clients.get(stream);
+    if (client === undefined) return;
+    this.#connection.routes?.failed(client);
+    this.#connection.channel.failOver(client);
+  }
+
+  /** Closes the connections and aborts blocking waits. Other calls in progress continue. */
+  close(): void {
+    for (const wait of this.#connection.waits) wait.abort(connectionClosed());
+    this.#connection.routes?.close();
+    this.#connection.channel.close();
+  }
+
+  /** Closes the connections and cancels the calls in progress. */
+  drop(): void {
+    this.close();
+    for (const exchange of this.#connection.exchanges) exchange.cancel();
+  }
+
+  /**
+   * Opens a stream, and reports its status to the channel so that a failure triggers a failover.
+   */
+  #openStream<Stream extends EventEmitter>(
+    open: (client: Client) => Stream,
+    owner?: Client,
+  ): Stream {
+    const { channel, pending, routes } = this.#connection;
+    pending.release();
+    const client = owner ?? channel.client;
+    const { address } = channel;
+    const stream = open(client);
+    clients.set(stream, client);
+    // Register this listener before the caller's, so that they see the error with the server's
+    // address added.
+    stream.once("error", (failure: unknown) => {
+      if (isServiceError(failure)) addServerAddress(failure, address);
+    });
+    stream.once("metadata", () => channel.recordStatus(client, status.OK));
+    stream.once("status", ({ code }: StatusObject) => {
+      if (owner !== undefined && code === status.UNAVAILABLE) routes?.failed(owner);
+      channel.recordStatus(client, code);
+    });
+    return stream;
+  }
+}
+
+/** Returns the request for a direct connection, where DataService.Call has a different path. */
+function direct(rpc: string, asked: UnaryRequest): UnaryRequest {
+  return rpc === "Call" ? { ...asked, method: { ...asked.method, path: directCallPath } } : asked;
+}
+
+/** Returns whether a call was sent. Until then, gRPC reports the channel's target as the peer. */
+function hasPeer(call: { getPeer(): string }, client: Client): boolean {
+  return call.getPeer() !== client.getChannel().getTarget();
+}
+
+function unknownOutcome(name: string, failure: ServiceError): CronosError {
+  failure.details = `Outcome of ${name} is not known: ${failure.details}`;
+  return errorFromStatus(failure, { outcome: "unknown" });
+}
+
+function closedWithoutAnswer(name: string, address: string): CronosError {
+  const message = `Outcome of ${name} is not known: the connection to ${address} was closed`;
+  return new CronosError("CLOSED", message, { details: { outcome: "unknown" } });
+}
+
+function connectionClosed(): CronosError {
+  return new CronosError("CLOSED", "Database is closed");
+}
+
+function asIs(bytes: Buffer): Buffer {
+  return bytes;
+}

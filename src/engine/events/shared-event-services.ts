@@ -1,0 +1,56 @@
+/** Creates the specialized event services, which all namespaces of a shard share. */
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { ResultsService } from "./results-service.ts";
+import type { BindingLookup } from "./bound-groups.ts";
+import { DeadLetterAdmin } from "./dead-letter-admin.ts";
+import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
+import { GroupAdmin } from "./group-admin.ts";
+import { EventPublishService } from "./event-publishing.ts";
+import { EventQueries } from "./event-queries.ts";
+import { EventReplays } from "./event-replays.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
+import { SchedulesService } from "./schedules-service.ts";
+import { TopicAdmin } from "./topic-admin.ts";
+import { LocalConsumers } from "./local-consumers.ts";
+
+export interface EventsServiceOptions {
+  readonly shard: Shard;
+  readonly model: EventsModel;
+  readonly metrics: EngineMetrics;
+  readonly clock: Clock;
+  readonly fireLag: DeliveryLagStats;
+  readonly warn: (message: string) => void;
+  /** Returns a namespace's full name, or undefined if it has been removed. */
+  readonly namespaceName: (id: number) => string | undefined;
+  /** Checks whether a binding exists. If omitted, there are no bindings. */
+  readonly bindings?: BindingLookup;
+}
+
+export class SharedEventServices {
+  readonly schedules: SchedulesService;
+  readonly topics: TopicAdmin;
+  readonly groups: GroupAdmin;
+  readonly deadLetters: DeadLetterAdmin;
+  readonly publishing: EventPublishService;
+  readonly queries: EventQueries;
+  readonly replays: EventReplays;
+  readonly results: ResultsService;
+  readonly localConsumers: LocalConsumers;
+  isClosed = false;
+  readonly options: EventsServiceOptions;
+
+  constructor(options: EventsServiceOptions) {
+    this.options = options;
+    this.localConsumers = new LocalConsumers(options);
+    this.schedules = new SchedulesService(options);
+    this.topics = new TopicAdmin(options);
+    this.groups = new GroupAdmin(options);
+    this.deadLetters = new DeadLetterAdmin(options);
+    this.publishing = new EventPublishService(options);
+    this.queries = new EventQueries(options);
+    this.replays = new EventReplays(options);
+    this.results = new ResultsService(options);
+  }
+}

@@ -1,0 +1,74 @@
+/** Connects the InfluxQL query service to the other services of an open database. */
+import { executeSelect } from "../../influxql/execute-select.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { SeriesApiKeys } from "../series/access/series-keys.ts";
+import type { SeriesUsers } from "../series/access/series-users.ts";
+import type { Users } from "../auth/users.ts";
+import type { EngineDependencies } from "./engine-dependencies.ts";
+import type { LimitEnforcer } from "../limits/limits.ts";
+import type { QueryMemory } from "../series/results/query-memory.ts";
+import type { SeriesWriteService } from "../series/results/write-service.ts";
+import { serverDiagnostics, seriesStatistics } from "../series/show/server-statistics.ts";
+import type { SeriesTasks } from "../series/standing/series-tasks.ts";
+import type { SeriesModels } from "../series/state/series-models.ts";
+import type { DdlStatementKind } from "../series/statements/define.ts";
+import { QueryService } from "../series/statements/query-service.ts";
+import { queryLimits } from "../common/settings.ts";
+
+/** The statements that can change retention, so that existing points may have expired. */
+const changesPolicies: ReadonlySet<string> = new Set<DdlStatementKind>([
+  "create database",
+  "create retention policy",
+  "alter retention policy",
+]);
+
+/**
+ * The services that queries use. Some are created after the query service, so they are read only
+ * when a query runs.
+ */
+interface Services {
+  readonly users: Users;
+  readonly limits: LimitEnforcer;
+  readonly seriesModels: SeriesModels;
+  readonly seriesWrites: SeriesWriteService;
+  readonly seriesUsers: SeriesUsers;
+  readonly seriesKeys: SeriesApiKeys;
+  readonly seriesWork: SeriesTasks;
+}
+
+interface QueryDependencies extends EngineDependencies {
+  readonly shard: Shard;
+  readonly memory: QueryMemory;
+  /** Called when retention policies may have changed. */
+  readonly onPolicies: () => void;
+}
+
+export function createQueryService(engine: Services, parts: QueryDependencies): QueryService {
+  const { shard, memory, random, queryClock: clock = parts.clock } = parts;
+  const queries: QueryService = new QueryService({
+    shard,
+    clock,
+    random,
+    models: engine.seriesModels,
+    select: executeSelect,
+    write: async (request) => {
+      engine.limits.checkStorageQuota(request.database);
+      return engine.seriesWrites.write(request);
+    },
+    access: { users: engine.seriesUsers, keys: engine.seriesKeys, changes: engine.users.changes },
+    limits: queryLimits(parts.settings),
+    memory,
+    stats: () => seriesStatistics(engine.seriesModels, queries.registry),
+    diagnostics: () => serverDiagnostics(clock),
+    work: {
+      state: (...work) => engine.seriesWork.users.state(...work),
+      reports: () => engine.seriesWork.reports(),
+    },
+    runContinuous: (statement) => engine.seriesWork.runContinuous(statement),
+    onDefined: (kind) => {
+      engine.seriesWork.definitionsChanged();
+      if (changesPolicies.has(kind) || kind === "alter measurement") parts.onPolicies();
+    },
+  });
+  return queries;
+}

@@ -1,0 +1,16 @@
+/** Opens the time series of a shard with the engine's settings. */
+import { toCronosError } from "../../base/errors.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { openSeriesModels } from "../series/state/series-models.ts";
+import type { SeriesModels } from "../series/state/series-models.ts";
+import type { EngineDependencies } from "./engine-dependencies.ts";
+
+export function createSeriesModels(
+  shard: Shard,
+  { clock, warn, settings }: EngineDependencies,
+): SeriesModels {
+  const onError = (error: unknown): void => {
+    warn(`Time series could not be compacted: ${toCronosError(error).message}`);
+  };
+  return openSeriesModels(shard, { clock, onError, headBytesMax: settings.seriesHeadBytes });
+}

@@ -1,0 +1,226 @@
+/**
+ * Computes the calls of a SELECT for one group and time span, with the same results as a query over
+ * all time (see window-dependencies.ts). Each call becomes a timeline. The innermost per-window
+ * aggregates are computed together, by an GroupAggregator without FILL.
+ */
+import { getOrCreate } from "../../../base/maps.ts";
+import type { Call } from "../../ast.ts";
+import { functionTraitsOf } from "../../functions/function-traits.ts";
+import { lookbackOf } from "../../functions/function-lookback.ts";
+import type { PointFunction } from "../../functions/point-function.ts";
+import type { Value } from "../../result.ts";
+import type { TimeBounds } from "../compile/time-bounds.ts";
+import { inferExpressionType } from "../compile/types.ts";
+import { windowOf } from "../compile/windows.ts";
+import type { GroupByInterval, TimeWindow } from "../compile/windows.ts";
+import type { ResultGroup } from "../plan/groups.ts";
+import type { Pacer } from "../plan/pacer.ts";
+import { GroupAggregator, pointFunctionOf } from "./aggregate.ts";
+import type { AggregateSettings } from "./aggregate.ts";
+import { emptyCallResultSeries, fillConstant } from "./call-series.ts";
+import type { CallResultSeries } from "./call-series.ts";
+import {
+  filledLinearly,
+  filledWithConstant,
+  filledWithPrevious,
+  restrictToActiveWindows,
+} from "./filled-timeline.ts";
+import { readValues, firstTimeOfAnyStream } from "./merge-points.ts";
+import { cacheAroundTimeSpan, enclosingWindow } from "./timeline.ts";
+import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
+import { transformTimeline } from "./transformed-timeline.ts";
+
+/**
+ * The maximum number of cached aggregations. Most groups read the same time spans and can reuse
+ * them.
+ */
+const AGGREGATIONS_MAX = 64;
+
+export interface IncrementalAggregatorSettings extends AggregateSettings {
+  readonly interval: GroupByInterval;
+  readonly gapNs: bigint;
+  readonly pacer: Pacer;
+}
+
+/** The state of the reads for one group. */
+interface GroupReads {
+  readonly group: ResultGroup;
+  /** The requested time span. */
+  readonly wanted: TimeWindow;
+  /** The cached results of the per-window aggregates, keyed by time span. */
+  readonly windows: Map<string, Promise<readonly CallResultSeries[]>>;
+}
+
+export class IncrementalAggregator {
+  readonly #settings: IncrementalAggregatorSettings;
+  readonly #scope: TimelineScope;
+  /** The innermost per-window aggregate of each call that has one. */
+  readonly #leaves: readonly Call[];
+  readonly #aggregations = new Map<string, GroupAggregator>();
+
+  constructor(settings: IncrementalAggregatorSettings) {
+    const { plan, interval, gapNs, pacer, bounds } = settings;
+    this.#settings = settings;
+    this.#scope = { interval, gapNs, pacer, range: this.#windowsOf(bounds) };
+    this.#leaves = plan.calls.flatMap((call) => leafOf(call) ?? []);
+  }
+
+  /** Returns the results of the plan's calls for the windows within the bounds. */
+  async compute(group: ResultGroup, bounds: TimeBounds): Promise<CallResultSeries[]> {
+    const span = this.#windowsOf(bounds);
+    const results: CallResultSeries[] = [];
+    for (const line of this.#timelines(group, span)) {
+      const values: TimedValue[] = [];
+      if (await line.mayHave(span)) await line.read(span, (value) => values.push(value));
+      results.push(values.length === 0 ? emptyCallResultSeries : seriesOf(values));
+    }
+    return results;
+  }
+
+  /** Returns the windows whose results depend on the points within the bounds. */
+  async affectedWindows(group: ResultGroup, bounds: TimeBounds): Promise<TimeWindow> {
+    const span = this.#windowsOf(bounds);
+    let all = span;
+    for (const line of this.#timelines(group, span))
+      all = enclosingWindow(all, await line.reach(span));
+    return all;
+  }
+
+  #windowsOf({ from, to }: TimeBounds): TimeWindow {
+    const { interval } = this.#settings;
+    return { start: windowOf(interval, from).start, end: windowOf(interval, to).end };
+  }
+
+  #timelines(group: ResultGroup, wanted: TimeWindow): Timeline[] {
+    const { plan, fill } = this.#settings;
+    const reads: GroupReads = { group, wanted, windows: new Map() };
+    // With several calls, FILL(previous) also fills rows for which a transformation has no result.
+    const fillsRows = fill?.mode === "previous" && plan.calls.length > 1 && this.#leaves.length > 0;
+    return plan.calls.map((call) => {
+      const line = this.#timeline(call, reads);
+      const leaf = leafOf(call);
+      if (fillsRows && leaf !== call) return filledWithPrevious(line, this.#scope);
+      if (leaf === undefined || this.#constantOf(leaf) === null) return line;
+      return restrictToActiveWindows(line, this.#aggregateTimeline(leaf, reads), this.#scope);
+    });
+  }
+
+  #timeline(call: Call, reads: GroupReads): Timeline {
+    const memory = lookbackOf(call);
+    if (memory === undefined) return this.#filled(call, this.#aggregateTimeline(call, reads));
+    const [inner] = call.args;
+    const input =
+      inner?.kind === "call" ? this.#timeline(inner, reads) : this.#pointTimeline(call, reads);
+    const make = (): PointFunction => pointFunctionOf(call, this.#settings);
+    return transformTimeline(input, { ...memory, make }, this.#scope);
+  }
+
+  #filled(leaf: Call, line: Timeline): Timeline {
+    const { plan, fill } = this.#settings;
+    if (functionTraitsOf(leaf).returnsRows === true) return line;
+    if (fill?.mode === "previous") return filledWithPrevious(line, this.#scope);
+    if (fill?.mode === "linear") {
+      return filledLinearly(line, inferExpressionType(leaf, plan.typeOfReference), this.#scope);
+    }
+    const constant = this.#constantOf(leaf);
+    return constant === null ? line : filledWithConstant(line, constant, this.#scope);
+  }
+
+  /** Returns the constant that fills an aggregate's empty windows, or null if there is none. */
+  #constantOf(leaf: Call): Value {
+    const { plan, fill } = this.#settings;
+    if (functionTraitsOf(leaf).returnsRows === true) return null;
+    const type = inferExpressionType(leaf, plan.typeOfReference);
+    return fillConstant({ fill, isCount: leaf.name === "count", type });
+  }
+
+  #aggregateTimeline(leaf: Call, reads: GroupReads): Timeline {
+    const resultsIn = async (span: TimeWindow): Promise<CallResultSeries> => {
+      return (
+        (await this.#aggregate(span, reads))[this.#leaves.indexOf(leaf)] ?? emptyCallResultSeries
+      );
+    };
+    return {
+      read: async (span, take) => {
+        const { times, values, points, rows } = await resultsIn(span);
+        for (const [at, time] of times.entries()) {
+          const value = values[at] ?? null;
+          if (value !== null) take({ time, value, points: points[at], row: rows[at] });
+        }
+      },
+      mayHave: async (span) => {
+        // Answer exactly for the time span that the query requested, because it is read anyway.
+        if (span === reads.wanted) return (await resultsIn(span)).times.length > 0;
+        return this.#mayHavePoints(reads.group, span);
+      },
+      reach: async (span) => span,
+    };
+  }
+
+  #pointTimeline(call: Call, { group, wanted }: GroupReads): Timeline {
+    const { slotOf, pacer } = this.#settings;
+    const line: Timeline = {
+      read: (span, take) => {
+        const options = { slot: slotOf(call), bounds: this.#boundsOf(span), pacer };
+        return readValues(group.streams, options, (time, value) => take({ time, value }));
+      },
+      mayHave: (span) => this.#mayHavePoints(group, span),
+      reach: async (span) => span,
+    };
+    return cacheAroundTimeSpan(line, wanted, this.#scope);
+  }
+
+  async #mayHavePoints(group: ResultGroup, span: TimeWindow): Promise<boolean> {
+    if (span.start >= span.end) return false;
+    // Assume that a subquery has points, because checking would cost as much as running it.
+    if (this.#settings.plan.inputs.some(({ kind }) => kind === "rows")) return true;
+    return (await firstTimeOfAnyStream(group.streams, this.#boundsOf(span))) !== undefined;
+  }
+
+  #aggregate(
+    span: TimeWindow,
+    { group, windows }: GroupReads,
+  ): Promise<readonly CallResultSeries[]> {
+    const key = `${span.start} ${span.end}`;
+    return getOrCreate(windows, key, () => {
+      const aggregation = this.#aggregations.get(key) ?? this.#addAggregation(key, span);
+      return aggregation.compute(group, this.#settings.pacer).finally(() => aggregation.reset());
+    });
+  }
+
+  #addAggregation(key: string, span: TimeWindow): GroupAggregator {
+    const aggregation = new GroupAggregator({
+      ...this.#settings,
+      plan: { ...this.#settings.plan, calls: this.#leaves },
+      fill: { mode: "none" },
+      bounds: this.#boundsOf(span),
+      hasStart: true,
+    });
+    if (this.#aggregations.size >= AGGREGATIONS_MAX) this.#aggregations.clear();
+    this.#aggregations.set(key, aggregation);
+    return aggregation;
+  }
+
+  #boundsOf({ start, end }: TimeWindow): TimeBounds {
+    const { from, to } = this.#settings.bounds;
+    return { from: start > from ? start : from, to: end <= to ? end - 1n : to, isAscending: true };
+  }
+}
+
+/**
+ * Returns the innermost per-window aggregate of a call, or undefined if the call reads raw points.
+ */
+function leafOf(call: Call): Call | undefined {
+  if (lookbackOf(call) === undefined) return call;
+  const [inner] = call.args;
+  return inner?.kind === "call" ? leafOf(inner) : undefined;
+}
+
+function seriesOf(values: readonly TimedValue[]): CallResultSeries {
+  return {
+    times: values.map(({ time }) => time),
+    values: values.map(({ value }) => value),
+    points: values.map(({ points }) => points),
+    rows: values.map(({ row }) => row ?? 0),
+  };
+}

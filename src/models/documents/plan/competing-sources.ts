@@ -1,0 +1,234 @@
+/**
+ * Runs a query that has several sources of candidates, and finds the best source along the way.
+ *
+ * Every source contains all matching documents, so the next candidate may come from any source, and
+ * the query is complete when one source is exhausted. Candidates are drawn from the source with the
+ * best match rate. For each document that does not match, a few entries are read ahead in every
+ * source, which is much cheaper than reading documents. The first source whose read-ahead reaches
+ * the end is the shortest. The remaining candidates are drawn from it, and every source that has
+ * ended excludes the candidates that it lacks. A query thus reads hardly more documents than its
+ * best source has, and nothing extra while its documents match.
+ *
+ * With a sort, candidates are drawn only from sources in sort order. A source that has ended also
+ * qualifies if its entries contain the sort fields. If the shortest source does not qualify and the
+ * others take too long, the remaining documents are sorted. They all come after the documents
+ * already returned.
+ *
+ * No decision depends on the value of the limit, so the pages of a query are consistent.
+ */
+import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../mql/steps.ts";
+import type { AccessPath } from "./access-path.ts";
+import { CandidateSourceReader } from "./source-reader.ts";
+import type { CandidateSourceReaderOptions } from "./source-reader.ts";
+import type { ReadContext } from "./read-entries.ts";
+import {
+  mayRepeatDocuments,
+  LOOK_AHEAD_ENTRIES,
+  mayHaveFewerCandidates,
+  SELECTIVE_READ_AHEAD_ROWS_MAX,
+} from "./source.ts";
+import type { CandidateSource } from "./source.ts";
+
+/**
+ * The number of entries read before yielding to other work. This takes well under a millisecond.
+ */
+export const ROWS_PER_YIELD = 128;
+/** The number of entries read from each source before the first document is fetched. */
+const FIRST_ENTRIES = 16;
+/** Read-ahead continues until a source has read this many times the rows of the shortest source. */
+const LONGER_MAX = 3;
+/** After this many documents, the query stops switching sources and need not remember more ids. */
+const REMEMBERED_MAX = 200_000;
+
+export interface CompetingSourcesPlan extends CandidateSourceReaderOptions {
+  readonly kind: "race";
+  /** The competing sources, the most promising first. */
+  readonly sources: readonly CandidateSource[];
+  /** A fallback access path that yields all documents of the bucket in sort order. */
+  readonly inOrder: AccessPath | undefined;
+}
+
+export interface CompetingSourcesContext extends ReadContext {
+  /**
+   * Yields the document if it matches. A slow filter first yields undefined, to let the event loop
+   * run.
+   */
+  readonly examine: (idKey: Key) => Steps<Buffer>;
+  readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
+}
+
+export class CompetingSourcesScan {
+  readonly #plan: CompetingSourcesPlan;
+  readonly #host: CompetingSourcesContext;
+  readonly #lanes: readonly CandidateSourceReader[];
+  /**
+   * The reader of the fallback source, which is in sort order. It is never read ahead, because it
+   * has all documents.
+   */
+  readonly #inOrder: CandidateSourceReader | undefined;
+  /** The source readers whose read-ahead has reached the end, shortest first. */
+  readonly #ended: CandidateSourceReader[] = [];
+  /** The documents that were examined, and whether they matched. */
+  readonly #seen = new Map<Key, boolean>();
+  /** The number of entries that may still be read before the query falls back to sorting. */
+  #orderedReadBudget = Number.POSITIVE_INFINITY;
+  #steps = 0;
+  /**
+   * The number of entries per source that may be read ahead so far. It grows with each document
+   * that does not match.
+   */
+  #credited = 0;
+
+  constructor(plan: CompetingSourcesPlan, host: CompetingSourcesContext) {
+    this.#plan = plan;
+    this.#host = host;
+    this.#lanes = plan.sources.map((source) => new CandidateSourceReader(source, host, plan));
+    this.#inOrder =
+      plan.inOrder && new CandidateSourceReader({ kind: "path", path: plan.inOrder }, host, plan);
+  }
+
+  *documents(): Steps<Buffer> {
+    try {
+      this.#start(FIRST_ENTRIES);
+      if (yield* this.#read(this.#plan.isSorted)) return;
+      yield* this.#host.sort(this.#read(false));
+    } finally {
+      this.#close();
+    }
+  }
+
+  /** Returns the first source to end within `entries` entries, if any. It is used by explain. */
+  shortestWithin(entries: number): CandidateSource | undefined {
+    try {
+      this.#start(entries);
+      return this.#ended[0]?.source;
+    } finally {
+      this.#close();
+    }
+  }
+
+  #start(entries: number): void {
+    // Read two rows of the first source before the others. It often has a single entry, and the
+    // other sources then need no cursor.
+    const [first] = this.#lanes;
+    if (first !== undefined && (first.readAhead() || first.readAhead())) this.#noteEnd(first);
+    for (let count = 0; count < entries && this.#ended.length === 0; count++) this.#readAhead(1);
+  }
+
+  /** Yields matching documents. Returns false if it gives up on reading them in sort order. */
+  *#read(needsOrder: boolean): Generator<Buffer | undefined, boolean> {
+    let lane: CandidateSourceReader | undefined;
+    for (let credit = 0; ;) {
+      if (++this.#steps >= ROWS_PER_YIELD) {
+        this.#steps = 0;
+        yield undefined;
+      }
+      if (this.#isComplete()) return true;
+      this.#readAhead(credit);
+      if (credit > 1 && this.#lanes.some(this.#lagsBehind)) continue;
+      const isSettled = this.#seen.size >= REMEMBERED_MAX && lane !== undefined;
+      if (!isSettled && (lane === undefined || credit > 0)) {
+        const isWanted = needsOrder && !this.#ended.some((each) => each.isInOrder);
+        const sortable = isWanted ? this.#ended.find(this.#isWorthSorting) : undefined;
+        if (sortable !== undefined) yield* sortable.sortEntries(this.#host);
+        lane = this.#bestLane(needsOrder);
+        if (needsOrder && lane?.rest === undefined && !this.#mayFindOrder(lane)) return false;
+      }
+      const entry = lane?.draw();
+      if (entry === null) return true;
+      credit = 1;
+      if (lane === undefined || entry === undefined || this.#isExcluded(entry.idKey)) continue;
+      let isMatch = this.#seen.get(entry.idKey);
+      if (isMatch === undefined) {
+        isMatch = false;
+        for (const step of this.#host.examine(entry.idKey)) {
+          isMatch ||= step !== undefined;
+          yield step;
+        }
+        if (!isSettled || mayRepeatDocuments(lane.source)) this.#seen.set(entry.idKey, isMatch);
+        credit = isMatch ? 0 : LOOK_AHEAD_ENTRIES;
+        this.#credited += credit;
+      }
+      if (isMatch) lane.matched++;
+      else lane.missed++;
+    }
+  }
+
+  readonly #lagsBehind = (lane: CandidateSourceReader): boolean => {
+    return (
+      lane.found < this.#credited &&
+      lane.rows < SELECTIVE_READ_AHEAD_ROWS_MAX &&
+      this.#isInRace(lane)
+    );
+  };
+
+  /**
+   * Returns whether to sort a source's buffered entries now. An ordered source may reach the limit
+   * first, so it is first allowed to examine as many documents as the sort would read.
+   */
+  readonly #isWorthSorting = (lane: CandidateSourceReader): boolean => {
+    if (!lane.isSortable) return false;
+    const isLastResort = this.#orderedReadBudget <= 0 || this.#bestLane(true) === undefined;
+    return isLastResort || lane.withoutSortKey <= this.#seen.size;
+  };
+
+  #isComplete(): boolean {
+    return this.#ended.some(({ buffered: held }) => held.size === 0);
+  }
+
+  #bestLane(needsOrder: boolean): CandidateSourceReader | undefined {
+    const isUsable = (lane: CandidateSourceReader): boolean => lane.isInOrder || !needsOrder;
+    let best = this.#ended.find(isUsable);
+    if (best !== undefined) return best;
+    for (const lane of this.#lanes) {
+      if (isUsable(lane) && (best === undefined || lane.matchRatio > best.matchRatio)) best = lane;
+    }
+    return best ?? (needsOrder ? this.#inOrder : undefined);
+  }
+
+  #mayFindOrder(lane: CandidateSourceReader | undefined): boolean {
+    if (--this.#orderedReadBudget < 0) return false;
+    if (lane !== undefined) return true;
+    return this.#lanes.some((each) => each.isSortable && this.#isInRace(each));
+  }
+
+  /**
+   * Returns whether the id is missing from the remaining entries of a source that was read to its
+   * end. Such a document either cannot match or has already been handled.
+   */
+  #isExcluded(idKey: Key): boolean {
+    return this.#ended.some(({ rest }) => rest?.has(idKey) === false);
+  }
+
+  #readAhead(entries: number): void {
+    for (let count = 0; count < entries; count++) {
+      for (const lane of this.#lanes) {
+        if (!this.#isInRace(lane)) continue;
+        this.#steps++;
+        if (lane.readAhead()) this.#noteEnd(lane);
+      }
+    }
+  }
+
+  #isInRace(lane: CandidateSourceReader): boolean {
+    const [shortest] = this.#ended;
+    if (shortest === undefined || !lane.canReadAhead) return lane.canReadAhead;
+    if (lane.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
+    // Keep reading a source that yields few candidates, because the source with the fewest rows
+    // need not have the fewest candidates.
+    return mayHaveFewerCandidates(lane, shortest);
+  }
+
+  #noteEnd(lane: CandidateSourceReader): void {
+    if (this.#ended.push(lane) > 1) return;
+    // With a limit, read up to twice this source's entry count in sort order before falling back to
+    // sorting. That costs about half as much as sorting its documents.
+    this.#orderedReadBudget = this.#plan.hasLimit ? 2 * lane.buffered.size : 0;
+  }
+
+  #close(): void {
+    for (const lane of this.#lanes) lane.close();
+    this.#inOrder?.close();
+  }
+}

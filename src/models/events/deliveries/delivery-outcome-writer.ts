@@ -1,0 +1,433 @@
+/**
+ * Stores the outcome of deliveries: acknowledged, failed (a retry row, or a dead letter when the
+ * attempts are used up), or postponed. Outcomes that arrive in the same tick of the event loop are
+ * stored by one operation, which writes each group position once. An outcome that is part of a
+ * transaction is stored by that transaction.
+ */
+import { CronosError, isCronosError } from "../../../base/errors.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Random } from "../../../ports/random.ts";
+import { activeRecordingSpan } from "../../../ports/tracing.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { computeBackoffMs, retryPolicyOfEvent } from "../messages/retry-policy.ts";
+import type { EventResultStore } from "../results/event-results.ts";
+import type { Alarm } from "../timing/alarm.ts";
+import type { DeliveryDispatcher } from "./dispatcher.ts";
+import type { GroupPartition } from "../groups/group-partition.ts";
+import type { Delivery } from "../groups/group.ts";
+import { findBlock } from "../topics/lookup.ts";
+import { encodePosition } from "../topics/position.ts";
+import { readRetry } from "../groups/retry-queue.ts";
+import { encodeFailedEvent, STACK_BYTES_MAX } from "../groups/retry.ts";
+import { rateWindowsPrefix } from "../topics/rows.ts";
+import type { GroupEventRange } from "../groups/event-range-list.ts";
+import { putDeadLetter } from "../groups/dead-index.ts";
+import { recordFinishTime } from "../dedup/finish-times.ts";
+import type { EventHistory } from "../history/event-history.ts";
+import type { AttemptNote } from "../topics/note.ts";
+
+/** An operation accepts no more outcomes once their failed events and results reach this size. */
+const OPERATION_BYTES = 4 * 1024 * 1024;
+/** An upper bound of the size of the rate limit rows that are written with a position. */
+const LIMIT_BYTES = 1024;
+
+/**
+ * A consumer's response to a delivery: success, or failure with an error message. The `also`
+ * callback runs in the same operation. It must not throw, because that operation settles other
+ * deliveries too.
+ */
+export type DeliveryOutcome = SuccessOutcome | FailureOutcome;
+
+export interface SuccessOutcome {
+  readonly ok: true;
+  readonly result?: string | undefined;
+  readonly also?: (tx: Transaction) => void;
+}
+
+export interface FailureOutcome {
+  readonly ok: false;
+  readonly error: string;
+  /**
+   * The stack trace. Only dead letters store it, because retries are many and are rewritten often.
+   */
+  readonly stack?: string | undefined;
+  /** The delay before the next attempt. The default comes from the retry policy. */
+  readonly delayMs?: number;
+  /** If true, the event is redelivered without using up an attempt. Requires `delayMs`. */
+  readonly isPostponed?: boolean;
+  /** If true, no event with the same key starts during the delay. Requires a perKey limit. */
+  readonly postponesKey?: boolean;
+  /** If true, the event becomes a dead letter, however many attempts are left. */
+  readonly isFinal?: boolean | undefined;
+  /** A multiplier for the delay before the next attempt. */
+  readonly backoffFactor?: number;
+}
+
+interface Settlement {
+  readonly delivery: Delivery;
+  readonly outcome: DeliveryOutcome;
+}
+
+interface Pending extends Settlement {
+  readonly at: GroupPartition | undefined;
+  /** The trace span of the request, if it is being traced. */
+  readonly traced: ReturnType<typeof activeRecordingSpan>;
+  readonly resolve: (committedOffset: number) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Receives the number of events with each outcome, for the metrics. */
+export interface DeliveryOutcomeListener {
+  acknowledged(events: number): void;
+  failed(events: number): void;
+  died(events: number): void;
+}
+
+/** An event whose attempt failed, read either from its block or from its retry row. */
+interface Failure {
+  readonly offset: number;
+  readonly due: number;
+  readonly createdAt: number;
+  /** The number of earlier failed attempts. */
+  readonly failures: number;
+  readonly event: Uint8Array;
+}
+
+export class DeliveryOutcomeWriter {
+  readonly #shard: Shard;
+  readonly #clock: Clock;
+  readonly #dispatcher: DeliveryDispatcher;
+  readonly #alarm: Alarm;
+  readonly #listener: DeliveryOutcomeListener;
+  readonly #history: EventHistory;
+  readonly #results: EventResultStore;
+  readonly #random: Random;
+  readonly #onSettled: () => void;
+  #pending: Pending[] = [];
+  #scheduled = false;
+
+  constructor(options: {
+    readonly shard: Shard;
+    readonly clock: Clock;
+    readonly dispatcher: DeliveryDispatcher;
+    readonly alarm: Alarm;
+    readonly listener: DeliveryOutcomeListener;
+    readonly history: EventHistory;
+    readonly results: EventResultStore;
+    readonly random: Random;
+    /** Called after outcomes were stored, which may have advanced group positions. */
+    readonly onSettled: () => void;
+  }) {
+    this.#shard = options.shard;
+    this.#clock = options.clock;
+    this.#dispatcher = options.dispatcher;
+    this.#alarm = options.alarm;
+    this.#listener = options.listener;
+    this.#history = options.history;
+    this.#results = options.results;
+    this.#random = options.random;
+    this.#onSettled = options.onSettled;
+  }
+
+  /**
+   * Stores a delivery's outcome. When it is durable, resolves with the committed offset of the
+   * first event's partition. Rejects with NOT_FOUND if the delivery is closed or another outcome is
+   * being stored.
+   */
+  settle(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
+    if (!delivery.isOpen || delivery.isSettling) return Promise.reject(notOpenError());
+    const invalid = findOutcomeError(delivery, outcome);
+    // A delivery with no member and no start was taken out of the queue for a late response.
+    const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
+    if (invalid !== undefined) {
+      if (isRecalled) this.#dispatcher.giveBack(delivery);
+      return Promise.reject(invalid);
+    }
+    // In an ordered group, the event's key must stay occupied until the outcome is stored.
+    if (isRecalled && delivery.group.order !== undefined) this.#dispatcher.lease(delivery);
+    delivery.isSettling = true;
+    delivery.isAcknowledged = outcome.ok;
+    const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
+    return new Promise((resolve, reject) => {
+      this.#pending.push({ delivery, outcome, at, traced: activeRecordingSpan(), resolve, reject });
+      if (this.#scheduled) return;
+      this.#scheduled = true;
+      this.#clock.soon(() => this.flush());
+    });
+  }
+
+  /**
+   * Stores a delivery's outcome atomically with the other writes of a running operation. The
+   * delivery stays with its consumer until the log record is durable, so that a lost record leaves
+   * it in progress. Throws NOT_FOUND if the delivery is closed or another outcome is being stored.
+   */
+  settleIn(tx: Transaction, delivery: Delivery, outcome: DeliveryOutcome): void {
+    if (!delivery.isOpen || delivery.isSettling) throw notOpenError();
+    const invalid = findOutcomeError(delivery, outcome);
+    if (invalid !== undefined) throw invalid;
+    delivery.isSettling = delivery.isSettledInTransaction = true;
+    delivery.isAcknowledged = outcome.ok;
+    tx.onUndone(() => delivery.resetSettlement());
+    const touched = new Set<GroupPartition>();
+    this.#store(tx, [{ delivery, outcome }], touched);
+    tx.onApplied(() => {
+      // Copy the delivery's event ranges, because EventRangeList.advance() merges neighbouring
+      // ranges in place.
+      delivery.spans = delivery.spans.map(({ at, span }) => ({ at, span: { ...span } }));
+      for (const at of touched) at.advance();
+      this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
+      this.#onSettled();
+    });
+    tx.onDurable(() => {
+      this.#dispatcher.drop(delivery);
+      delivery.member?.subscriber.settled?.(delivery);
+    });
+  }
+
+  /** Stores all pending outcomes immediately. */
+  flush(): void {
+    this.#scheduled = false;
+    const pending = this.#pending;
+    this.#pending = [];
+    for (let from = 0; from < pending.length;) {
+      const to = batchEnd(pending, from);
+      this.#storeBatch(pending.slice(from, to).filter((each) => checkStillOpen(each)));
+      from = to;
+    }
+  }
+
+  #storeBatch(batch: readonly Pending[]): void {
+    if (batch.length === 0) return;
+    const touched = new Set<GroupPartition>();
+    try {
+      this.#shard.run((tx) => this.#store(tx, batch, touched));
+    } catch (error) {
+      const done = batch.filter(freesSpace);
+      if (isCronosError(error, "DISK_FULL") && done.length > 0 && done.length < batch.length) {
+        this.#storeBatch(done);
+        this.#storeBatch(batch.filter((each) => !freesSpace(each)));
+        return;
+      }
+      for (const { delivery, reject } of batch) {
+        this.#notStored(delivery);
+        reject(error);
+      }
+      return;
+    }
+    for (const at of touched) at.advance();
+    for (const { traced } of batch) this.#shard.traceWait(traced);
+    for (const { delivery } of batch) this.#dispatcher.drop(delivery);
+    this.#onSettled();
+    this.#shard.tipDurable().then(
+      () => {
+        for (const { at, resolve } of batch) resolve(at?.committedOffset ?? 0);
+      },
+      (error: unknown) => {
+        for (const { reject } of batch) reject(error);
+      },
+    );
+  }
+
+  #notStored(delivery: Delivery): void {
+    delivery.resetSettlement();
+    if (delivery.member === undefined) this.#dispatcher.giveBack(delivery);
+    // Restart the timeout. It may have expired in the meantime, and nothing else ends the delivery.
+    else if (delivery.startedAt !== undefined) {
+      this.#dispatcher.extend(delivery, delivery.ackTimeoutMs);
+    }
+  }
+
+  #store(tx: Transaction, batch: readonly Settlement[], touched: Set<GroupPartition>): void {
+    for (const settlement of batch) this.#storeOne(tx, settlement, touched);
+    for (const at of touched) {
+      if (at.ephemeral) continue;
+      const position = encodePosition(at.position());
+      tx.put(at.key, position);
+      tx.useReserve(at.key.length + position.length + LIMIT_BYTES);
+    }
+    for (const { group } of new Set(batch.map(({ delivery }) => delivery))) {
+      group.limiter?.store(tx, rateWindowsPrefix(group.topic.id, group.id));
+    }
+  }
+
+  #storeOne(tx: Transaction, settlement: Settlement, touched: Set<GroupPartition>): void {
+    const { delivery, outcome } = settlement;
+    const { group } = delivery;
+    if (outcome.ok) outcome.also?.(tx);
+    if (delivery.leaseKey !== undefined) tx.delete(delivery.leaseKey);
+    for (const taken of delivery.spans) {
+      const { at, span } = taken;
+      if (!outcome.ok) this.#failSpan(tx, { at, span, delivery, outcome });
+      else if (!group.ephemeral) this.#history.acknowledged(tx, delivery, taken);
+      if (outcome.ok) {
+        const { offset, count } = span;
+        const { result } = outcome;
+        recordFinishTime(tx, at, span);
+        this.#results.acknowledged(tx, group, { partition: at.partition, offset, count, result });
+      }
+      at.markSettled(tx, span);
+      touched.add(at);
+    }
+    for (const { at, retry } of delivery.retries) {
+      const before = readRetry(tx, retry);
+      // Skip a retry whose row is gone: its event was cancelled, perhaps by this same transaction.
+      if (before === undefined) continue;
+      tx.delete(retry.key);
+      tx.onApplied(() => retry.owner.settled(retry));
+      const { offset } = retry;
+      if (outcome.ok) {
+        const { result } = outcome;
+        recordFinishTime(tx, at, { due: before.due, offset, count: 1 });
+        this.#note(tx, { delivery, event: before.event }, { kind: "acknowledged" });
+        this.#results.acknowledgedLate(tx, group, { partition: at.partition, offset, result });
+      } else this.#fail(tx, { at, delivery, failure: { ...before, offset }, outcome });
+    }
+    const count = delivery.events.length;
+    const { now } = tx;
+    tx.onApplied(() => {
+      if (outcome.ok) {
+        this.#listener.acknowledged(count);
+        group.totals.acknowledged += count;
+        group.acknowledgedAt = now;
+        if (delivery.member !== undefined) delivery.member.acknowledgedAt = now;
+      } else if (outcome.isPostponed !== true) {
+        this.#listener.failed(count);
+        group.totals.failed += count;
+      }
+    });
+  }
+
+  /** Adds the attempt's outcome to the event's history, unless the group is ephemeral. */
+  #note(
+    tx: Transaction,
+    { delivery, event }: { readonly delivery: Delivery; readonly event: Uint8Array },
+    end: Pick<AttemptNote, "kind" | "error" | "nextAt">,
+  ): void {
+    const { ephemeral, topic } = delivery.group;
+    if (ephemeral) return;
+    const note = { ...this.#history.attemptOf(delivery, end.kind), ...end };
+    this.#history.note(tx, { topic, event, note });
+  }
+
+  #failSpan(
+    tx: Transaction,
+    failed: {
+      at: GroupPartition;
+      span: GroupEventRange;
+      delivery: Delivery;
+      outcome: FailureOutcome;
+    },
+  ): void {
+    const { at, span, delivery, outcome } = failed;
+    const { isSettledInTransaction: isStored } = delivery;
+    for (let offset = span.offset; offset < span.offset + span.count; offset++) {
+      // Read through the transaction, because it may already have cancelled the event.
+      const own = isStored ? findBlock(tx, at.partition, offset) : undefined;
+      const block = own ?? at.block(this.#shard.tip, offset);
+      if (block === undefined || at.isPassedOver(block, offset)) continue;
+      const { createdAt } = block;
+      const event = block.event(offset - block.firstOffset);
+      const failure = { offset, due: span.due, createdAt, failures: 0, event };
+      this.#fail(tx, { at, delivery, failure, outcome });
+    }
+  }
+
+  #fail(
+    tx: Transaction,
+    failed: { at: GroupPartition; delivery: Delivery; failure: Failure; outcome: FailureOutcome },
+  ): void {
+    const { at, delivery, failure, outcome } = failed;
+    const { group } = delivery;
+    const attempt = { delivery, event: failure.event };
+    const { topic } = group;
+    const own = retryPolicyOfEvent(failure.event);
+    const { error, isPostponed = false, isFinal = false, backoffFactor = 1 } = outcome;
+    const failures = failure.failures + (isPostponed ? 0 : 1);
+    if ((isFinal || failures >= topic.attemptsFor(own)) && !isPostponed) {
+      const dead = { ...failure, failures, error, stack: outcome.stack, deadAt: tx.now };
+      const { offset } = failure;
+      putDeadLetter(tx, group, { partition: at.partition.number, offset, failed: dead });
+      recordFinishTime(tx, at, { due: failure.due, offset, count: 1 });
+      this.#note(tx, attempt, { kind: "dead", error });
+      this.#results.died(tx, group, { partition: at.partition, offset, failed: dead });
+      tx.onApplied(() => {
+        group.totals.died++;
+        // Do not report the dead letters of an ephemeral group, because nobody can read them.
+        if (!group.ephemeral) this.#listener.died(1);
+      });
+      return;
+    }
+    const policy = { ...topic.jobs.retry, ...own };
+    const defaultMs = topic.settings.retryBackoffMs;
+    const { delayMs = computeBackoffMs(policy, { failures, defaultMs }, this.#random) } = outcome;
+    // Use the wall clock, because shard time may be ahead of it after a clock step.
+    const retryAt = this.#clock.now() + Math.floor(delayMs * backoffFactor);
+    const postponed = outcome.postponesKey ? group.limiter?.keyOf(failure.event) : undefined;
+    if (postponed !== undefined) {
+      group.postponedKeys.postpone(tx, postponed, { now: this.#clock.now(), until: retryAt });
+    }
+    const key = at.retries.keyAt(retryAt, failure.offset);
+    tx.put(key, encodeFailedEvent({ ...failure, failures, error, deadAt: 0 }));
+    const end = isPostponed ? { kind: "postponed" as const } : { kind: "failed" as const, error };
+    this.#note(tx, attempt, { nextAt: retryAt, ...end });
+    tx.onApplied(() => {
+      if (at.retries.added(key)) this.#alarm.set(at, at.retries.nextAt);
+    });
+  }
+}
+
+/** Returns whether the delivery is still open, and rejects the pending request if it is not. */
+function checkStillOpen({ delivery, reject }: Pending): boolean {
+  if (!delivery.isOpen) reject(notOpenError());
+  return delivery.isOpen;
+}
+
+/**
+ * Returns the end of the batch that starts at `from`. Batches are limited in bytes, because each
+ * failed event is copied into a new row.
+ */
+function batchEnd(pending: readonly Pending[], from: number): number {
+  let bytes = 0;
+  let end = from;
+  while (end < pending.length && bytes < OPERATION_BYTES) {
+    const { delivery, outcome } = pending[end++] as Pending;
+    if (outcome.ok) {
+      // JSON takes up to six bytes per character, and a job batch stores a second copy of the
+      // result.
+      bytes += 12 * (outcome.result?.length ?? 0);
+      continue;
+    }
+    const stackBytes = outcome.stack === undefined ? 0 : STACK_BYTES_MAX;
+    for (const event of delivery.events) bytes += (event.size ?? event.bytes.length) + stackBytes;
+  }
+  return end;
+}
+
+/** Returns whether the outcome needs no extra disk space, unlike a result or a failed event. */
+function freesSpace({ outcome }: Settlement): boolean {
+  return outcome.ok && outcome.result === undefined;
+}
+
+/** Returns an error if the outcome is invalid for this delivery, and undefined otherwise. */
+export function findOutcomeError(
+  delivery: Delivery,
+  outcome: DeliveryOutcome,
+): CronosError | undefined {
+  const { events, group } = delivery;
+  if (!outcome.ok && outcome.postponesKey === true && group.limits.perKey === undefined) {
+    return new CronosError(
+      "INVALID_ARGUMENT",
+      `Cannot postpone a key: group ${group.name} has no perKey limit. Set one with limitGroup()`,
+    );
+  }
+  if (!outcome.ok || outcome.result === undefined || events.length <= 1) return undefined;
+  const text = `A result needs a delivery of one event: this one has ${events.length}`;
+  return new CronosError("INVALID_ARGUMENT", text);
+}
+
+function notOpenError(): CronosError {
+  const text =
+    "Delivery is not in progress: its events are settled, queued again, cancelled or replaced";
+  return new CronosError("NOT_FOUND", text);
+}

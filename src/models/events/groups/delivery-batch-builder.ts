@@ -1,0 +1,214 @@
+/**
+ * Assembles a delivery from the events that wait in a group's partitions.
+ *
+ * A retry is delivered alone, because in a batch an event that always fails would repeatedly fail
+ * the other events too. An event that was parked is also delivered alone.
+ *
+ * An event whose key is at its limit is parked: it moves to a separate row, so that the events
+ * after it can be delivered.
+ */
+import { must } from "../../../base/assert.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { GroupPartition } from "./group-partition.ts";
+import type { DeliveryContent, DequeuedRetry, DequeuedEventRange } from "./group.ts";
+import type { GroupLimiter } from "./limiter.ts";
+import type { EventsToPark } from "./park.ts";
+import { readRetry } from "./retry-queue.ts";
+import type { RetryRef } from "./retry-queue.ts";
+import type { GroupEventRange } from "./event-range-list.ts";
+import type { LocatedEventBytes } from "../messages/stored-event.ts";
+
+/** A delivery of several events has at most this many bytes. */
+const DELIVERY_BYTES = 512 * 1024;
+/** The limits on the events that are parked together, since one operation copies them all. */
+export const PARK_BATCH_EVENTS_MAX = 1000;
+export const PARK_BATCH_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The events that were taken out of the queues: to be delivered, or to be parked. */
+export interface DeliverySelection extends DeliveryContent {
+  readonly parked: EventsToPark;
+  readonly isEmpty: boolean;
+  readonly hasParked: boolean;
+}
+
+export class DeliveryBatchBuilder implements DeliverySelection {
+  readonly events: LocatedEventBytes[] = [];
+  readonly spans: DequeuedEventRange[] = [];
+  readonly retries: DequeuedRetry[] = [];
+  readonly keys: (string | undefined)[] | undefined;
+  attempt = 1;
+  /** The events to set aside in separate rows, because their keys are at their limits. */
+  readonly parked: { readonly spans: DequeuedEventRange[]; readonly retries: DequeuedRetry[] } = {
+    spans: [],
+    retries: [],
+  };
+  readonly #shard: Shard;
+  readonly #countMax: number;
+  readonly #limiter: GroupLimiter | undefined;
+  #bytes = 0;
+  #parkedBytes = 0;
+  #isFull = false;
+
+  constructor(shard: Shard, countMax: number, limiter: GroupLimiter | undefined) {
+    this.#shard = shard;
+    this.#countMax = countMax;
+    this.#limiter = limiter;
+    this.keys = limiter === undefined ? undefined : [];
+  }
+
+  get hasCapacity(): boolean {
+    return this.events.length < this.#countMax && !this.#isFull;
+  }
+
+  get isEmpty(): boolean {
+    return this.spans.length === 0 && this.retries.length === 0;
+  }
+
+  get hasParked(): boolean {
+    return this.parked.spans.length + this.parked.retries.length > 0;
+  }
+
+  /** Takes the partition's next retry, if nothing was taken yet. */
+  addRetry(at: GroupPartition): void {
+    while (this.isEmpty && this.#canPark) {
+      const retry = at.retries.take();
+      if (retry === undefined) return;
+      this.#addAlone(at, retry);
+    }
+  }
+
+  /** Takes an event that was parked and whose key is below its limit, if nothing was taken yet. */
+  addParked(at: GroupPartition): void {
+    const limiter = this.#limiter;
+    if (limiter === undefined) return;
+    while (this.isEmpty && this.#canPark) {
+      const key = at.parked.nextReady(limiter);
+      if (key === undefined) return;
+      const retry = at.parked.take(this.#shard.tip, key);
+      if (retry === undefined) return;
+      if (this.#followsQueued(at, retry)) {
+        at.parked.giveBack(retry);
+        // Take only the first queued event, because the queued events after it are later than the
+        // parked event.
+        const span = must(at.take(1));
+        if (this.#addEvents(at, span)) this.spans.push({ at, span });
+        this.#isFull = true;
+        return;
+      }
+      this.#addAlone(at, retry);
+    }
+  }
+
+  /** Takes queued events in due-time order. On a tie, the partition that is listed first wins. */
+  addSpans(places: readonly GroupPartition[]): void {
+    while (this.hasCapacity && this.#canPark) {
+      const at = earliestOf(places);
+      if (at === undefined) return;
+      const wanted = this.#countMax - this.events.length;
+      const span = at.take(this.#limiter?.limits.perKey === undefined ? wanted : 1);
+      if (span === undefined) return;
+      if (this.#addEvents(at, span)) this.spans.push({ at, span });
+    }
+  }
+
+  get #canPark(): boolean {
+    const { spans, retries } = this.parked;
+    return (
+      spans.length + retries.length < PARK_BATCH_EVENTS_MAX &&
+      this.#parkedBytes < PARK_BATCH_BYTES_MAX
+    );
+  }
+
+  /**
+   * Returns whether an event earlier than the parked event is queued, which happens after a
+   * requeue.
+   */
+  #followsQueued(at: GroupPartition, parked: RetryRef): boolean {
+    if (at.nextOffset > parked.offset) return false;
+    return at.nextDue <= (readRetry(this.#shard.tip, parked)?.due ?? Number.NEGATIVE_INFINITY);
+  }
+
+  #addAlone(at: GroupPartition, retry: RetryRef): void {
+    const failed = readRetry(this.#shard.tip, retry);
+    if (failed === undefined) {
+      // The retry row was deleted, so there is nothing to deliver.
+      retry.owner.settled(retry);
+      return;
+    }
+    const { event: bytes, createdAt, failures } = failed;
+    if (!this.#isAdmitted(bytes)) {
+      this.parked.retries.push({ at, retry });
+      return;
+    }
+    this.attempt = failures + 1;
+    this.retries.push({ at, retry });
+    const partition = at.partition.number;
+    this.#add({ bytes, partition, offset: retry.offset, createdAt });
+    this.#isFull = true;
+  }
+
+  /**
+   * Adds a range of queued events and requeues any that do not fit. Returns false if no part of the
+   * range belongs to the delivery.
+   */
+  #addEvents(at: GroupPartition, span: GroupEventRange): boolean {
+    for (let k = 0; k < span.count; k++) {
+      const offset = span.offset + k;
+      // Read the newest state, so that an event is not delivered while its cancellation is being
+      // stored.
+      const block = at.block(this.#shard.tip, offset);
+      // Skip an event that no longer exists. It counts as finished together with the rest of
+      // `span`.
+      if (block === undefined || at.isPassedOver(block, offset)) {
+        at.passOver();
+        continue;
+      }
+      const bytes = block.event(offset - block.firstOffset);
+      const isTooLarge = this.events.length > 0 && this.#bytes + bytes.length > DELIVERY_BYTES;
+      // If a single-event delivery already covers cancelled events, leave this event for the next
+      // delivery. Together they would form a batch, which has no lease and whose id does not
+      // survive a restart.
+      const followsCancelled = this.#countMax === 1 && this.spans.length > 0;
+      if (isTooLarge || followsCancelled) {
+        this.#isFull = true;
+        at.shorten(span, k);
+        return k > 0;
+      }
+      if (!this.#isAdmitted(bytes)) {
+        this.parked.spans.push({ at, span });
+        return false;
+      }
+      this.#add({ bytes, partition: at.partition.number, offset, createdAt: block.createdAt });
+    }
+    return true;
+  }
+
+  #isAdmitted(event: Uint8Array): boolean {
+    const limiter = this.#limiter;
+    if (limiter?.limits.perKey === undefined) return true;
+    const isAdmitted = limiter.admits(limiter.keyOf(event));
+    if (!isAdmitted) this.#parkedBytes += event.length;
+    return isAdmitted;
+  }
+
+  #add(event: LocatedEventBytes): void {
+    this.events.push(event);
+    this.#bytes += event.bytes.length;
+    if (this.#limiter === undefined) return;
+    const key = this.#limiter.keyOf(event.bytes);
+    this.#limiter.begin(key);
+    this.keys?.push(key);
+  }
+}
+
+function earliestOf(places: readonly GroupPartition[]): GroupPartition | undefined {
+  let earliest: GroupPartition | undefined;
+  let dueMin = Number.POSITIVE_INFINITY;
+  for (const at of places) {
+    const due = at.nextDue;
+    if (due >= dueMin) continue;
+    earliest = at;
+    dueMin = due;
+  }
+  return earliest;
+}

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NO_ROW, NewestRowBySeries } from "./newest-row-by-series.ts";
+
+test("NewestRowBySeries.exchange() returns the previous row, even with very many series", () => {
+  const table = new NewestRowBySeries();
+  for (let id = 0; id < 100_000; id++) assert.equal(table.exchange(id * 7, id), NO_ROW);
+  for (let id = 0; id < 100_000; id++) assert.equal(table.exchange(id * 7, id + 1), id);
+  assert.equal(table.get(7), 2);
+  assert.equal(table.get(8), NO_ROW);
+  assert.equal(table.size, 100_000);
+  assert.ok(table.bytes <= 100_000 * 8 * 3);
+});
+
+test("NewestRowBySeries.sortedIds() lists the series that have a row", () => {
+  const table = new NewestRowBySeries();
+  for (const id of [9, 0xffffffff, 0, 4]) table.exchange(id, 1);
+  table.exchange(4, NO_ROW);
+  assert.deepEqual([...table.sortedIds()], [0, 9, 0xffffffff]);
+});

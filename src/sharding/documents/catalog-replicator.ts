@@ -1,0 +1,256 @@
+/**
+ * Copies the definitions of buckets that are assigned to shards, and the scopes that change streams
+ * watch, from the meta shard to all other shards. A change is acknowledged when all linked
+ * processes have received it.
+ *
+ * Unlike the rows of meta-row-replicator.ts, a definition can be locked by a prepared transaction
+ * that is waiting for the meta shard. So a process replies before it has stored the definition, and
+ * delays its document calls until it has.
+ */
+import { asBuffer } from "../../base/as-buffer.ts";
+import type { Key } from "../../base/key.ts";
+import { readField } from "../../bson/read.ts";
+import { RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { dropIndexEntries, dropUnusedRows } from "../../models/documents/catalog.ts";
+import { watchedScopes } from "../../models/documents/change-log.ts";
+import type { WatchedScope } from "../../models/documents/change-scope.ts";
+import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
+import { isSameDefinition } from "../../models/documents/query-views.ts";
+import {
+  bucketKey,
+  bucketDefinitionRange,
+  readBucketKey,
+  watchedScopesKey,
+} from "../../models/documents/rows.ts";
+import { sleep } from "../../ports/sleep.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+
+/**
+ * The time that the meta shard waits for a process to confirm an update. All its writes wait
+ * meanwhile.
+ */
+const COPY_MS_MAX = 10_000;
+const POLL_MS = 5;
+
+type Rows = Map<Key, Uint8Array | undefined>;
+
+interface Update {
+  readonly rows: Rows;
+  readonly scopes: readonly WatchedScope[];
+  /** Whether `rows` is the full catalog, so that the receiver deletes all other definitions. */
+  readonly isAll: boolean;
+}
+
+interface Calls {
+  update(update: Update): void;
+  resend(): void;
+}
+
+const definitions = bucketDefinitionRange();
+
+export class CatalogReplicator {
+  /**
+   * Whether any bucket has had a placement since this process started. Only the meta shard sets
+   * this.
+   */
+  wasSent = false;
+  readonly #host: DocumentsHost;
+  readonly #service: LinkService<Calls>;
+  /**
+   * The definitions that the meta shard has sent or, on another shard, that were received but are
+   * not stored yet.
+   */
+  readonly #rows: Rows = new Map();
+  #scopes: readonly WatchedScope[] = [];
+  #hasAll = false;
+  #isStoring = false;
+  #hasRemoteBuckets: boolean | undefined;
+
+  constructor(host: DocumentsHost) {
+    this.#host = host;
+    const { links, shard } = host;
+    this.#service = links.offer<Calls>("buckets", {
+      update: (_from, update) => this.#receive(update),
+      resend: (from) => this.#sendAll(from),
+    });
+    shard.attach({ rebuild: () => void (this.#hasRemoteBuckets = undefined) });
+    // Track only the buckets that are assigned to shards. Nothing is sent until there is one, so
+    // older software versions never receive catalog calls.
+    if (links.own === META_SHARD) {
+      for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
+        if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
+      }
+      this.wasSent = this.#rows.size > 0;
+      this.#scopes = watchedScopes(shard.tip);
+      links.onUp((other) => void (this.#rows.size > 0 && this.#sendAll(other)));
+      return;
+    }
+    links.onDown((other) => void (other === META_SHARD && (this.#hasAll = false)));
+    links.onUp((other) => {
+      if (other !== META_SHARD) return;
+      this.#hasAll = !this.#isStoring && this.#stored().length === 0;
+      if (!this.#hasAll) this.#service.notify(META_SHARD, "resend");
+    });
+  }
+
+  /** Whether this shard has stored all definitions that the meta shard has acknowledged. */
+  get isCurrent(): boolean {
+    return this.#host.links.own === META_SHARD || (this.#hasAll && !this.#isStoring);
+  }
+
+  /** Waits until `isCurrent` is true. Rejects with UNAVAILABLE on timeout. */
+  async whenCurrent(): Promise<void> {
+    const { clock, links } = this.#host;
+    for (let ms = 0; !this.isCurrent; ms += POLL_MS) {
+      if (ms >= RESTART_WAIT_MS_MAX || links.isClosed) throw shardDownError(META_SHARD);
+      await sleep(clock, POLL_MS);
+    }
+  }
+
+  /** Whether some bucket has documents outside of the meta shard, or is about to. */
+  get hasRemoteBuckets(): boolean {
+    return this.#isStoring || (this.#hasRemoteBuckets ??= this.#scanForRemote());
+  }
+
+  #scanForRemote(): boolean {
+    const { parts, shard } = this.#host;
+    for (const bucket of parts.buckets.catalog.list(shard.tip))
+      if (isRemoteBucket(bucket)) return true;
+    return false;
+  }
+
+  /**
+   * Returns a function that sends the operation's catalog changes to the other shards, if it has
+   * any. Runs on the meta shard; see CrossShardHooks.copying().
+   */
+  copying(operation: Operation): (() => Promise<void>) | undefined {
+    let rows: Rows | undefined;
+    const note = (key: Key): void => {
+      if (key === watchedScopesKey) rows ??= new Map();
+      if (!key.startsWith(definitions.start)) return;
+      const old = this.#host.shard.tip.get(key);
+      const row = operation.get(key);
+      const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
+      // Skip buckets without a placement. Also skip a change that only records which indexed fields
+      // contain arrays on this shard, because it would make transactions on other shards conflict.
+      if ((!placed && !isPlaced(old)) || isSameDefinition(old, row)) return;
+      (rows ??= new Map()).set(key, placed);
+    };
+    operation.peek({ put: note, delete: note, deleteRange: () => {} });
+    if (rows === undefined) return undefined;
+    if (rows.size > 0) {
+      this.#hasRemoteBuckets = undefined;
+      this.wasSent = true;
+    }
+    const update = { rows, scopes: watchedScopes(operation), isAll: false };
+    return () => this.#send(update);
+  }
+
+  #sendAll(other: number): void {
+    const all = { rows: new Map(this.#rows), scopes: this.#scopes, isAll: true };
+    this.#service.notify(other, "update", all);
+  }
+
+  async #send(update: Update): Promise<void> {
+    const { links, clock } = this.#host;
+    const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
+    this.#scopes = update.scopes;
+    if (update.rows.size === 0 && (hasSameScopes || !this.wasSent)) return;
+    for (const [key, row] of update.rows) {
+      if (row === undefined) this.#rows.delete(key);
+      else this.#rows.set(key, row);
+    }
+    const calls = links.others.map(async (other) => {
+      const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
+      await this.#service.call(other, "update", update).finally(() => timer.cancel());
+    });
+    // Ignore failed calls: a process that misses the update receives the full catalog when it
+    // reconnects.
+    await Promise.allSettled(calls);
+  }
+
+  #receive({ rows, scopes, isAll }: Update): void {
+    const { shard } = this.#host;
+    if (isAll) {
+      this.#rows.clear();
+      for (const { namespaceId, name } of this.#stored()) {
+        this.#rows.set(bucketKey(namespaceId, name), undefined);
+      }
+      this.#hasAll = true;
+    }
+    for (const [key, row] of rows) this.#rows.set(key, row);
+    this.#scopes = scopes;
+    if (this.#isStoring) return;
+    try {
+      withoutQuotas(shard, () => shard.run(this.#store));
+    } catch {
+      this.#isStoring = true;
+      void this.#host.tasks.retryUntilDone("Storing definitions of buckets", () =>
+        executeWithoutQuotas(shard, this.#store),
+      );
+    }
+  }
+
+  readonly #store = (tx: Transaction): void => {
+    const { parts, links, namespaces } = this.#host;
+    const { catalog } = parts.buckets;
+    const before: Bucket[] = [];
+    const after: Bucket[] = [];
+    for (const [key, row] of this.#rows) {
+      const { namespaceId, name } = readBucketKey(key);
+      const own = catalog.find(tx, namespaceId, name);
+      if (own !== undefined) before.push(own);
+      if (row === undefined) tx.delete(key);
+      else after.push(decodeBucket(Buffer.from(row), namespaceId, name));
+    }
+    const byId = new Map(before.map((bucket) => [bucket.id, bucket]));
+    for (const bucket of after) {
+      const own = placementOf(bucket).shards.includes(links.own) ? byId.get(bucket.id) : undefined;
+      catalog.save(tx, own === undefined ? bucket : withLocalState(bucket, own));
+      for (const { id, state } of bucket.indexes) if (state === "failed") dropIndexEntries(tx, id);
+    }
+    dropUnusedRows(tx, before, after);
+    parts.changes.follow(tx, this.#scopes);
+    tx.useReserve();
+    tx.onApplied(() => {
+      // These rows bypassed the quotas, so usage must be measured again.
+      if (this.#rows.size > 0) namespaces.touch();
+      this.#rows.clear();
+      this.#isStoring = false;
+      this.#hasRemoteBuckets = undefined;
+    });
+  };
+
+  #stored(): Bucket[] {
+    return [...this.#host.parts.buckets.catalog.list(this.#host.shard.tip)];
+  }
+}
+
+export function isRemoteBucket(bucket: Bucket): boolean {
+  return !isOnlyOnShard(bucket, META_SHARD) || bucket.placement?.move !== undefined;
+}
+
+function isPlaced(row: Uint8Array | undefined): boolean {
+  return row !== undefined && readField(asBuffer(row), "placement") !== undefined;
+}
+
+/**
+ * Merges a received definition with the state that each shard keeps for itself: the progress of
+ * index builds, and which indexed fields contain arrays.
+ */
+function withLocalState(bucket: Bucket, own: Bucket): Bucket {
+  const indexes = bucket.indexes.map((index) => {
+    const known = own.indexes.find(({ id }) => id === index.id);
+    if (known === undefined || index.state === "failed") return index;
+    const { state, error, isRebuilding = false, hasStaleEntries = false } = known;
+    return { ...index, state, error, isRebuilding, hasStaleEntries };
+  });
+  return mergeIndexFlags({ ...bucket, indexes }, own);
+}

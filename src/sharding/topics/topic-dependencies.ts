@@ -1,0 +1,37 @@
+/**
+ * The dependencies of the topic routing code: the local engine's services and the links to other
+ * shards.
+ */
+import type { Links } from "../../cluster/links.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Random } from "../../ports/random.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { EngineMetrics } from "../../engine/common/metrics.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
+import type { MonitorService } from "../../engine/monitor/monitors.ts";
+import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
+import type { TopicLocks } from "./topic-locks.ts";
+
+export interface LocalEventDependencies {
+  readonly shard: Shard;
+  readonly model: EventsModel;
+  /** The local events service, which does not route to other shards. */
+  readonly events: EventsService;
+  readonly monitors: Pick<MonitorService, "local" | "useShardedReads">;
+  readonly webhooks: Pick<Webhooks, "localStore" | "store" | "suspend" | "resume">;
+  readonly metrics: EngineMetrics;
+}
+
+export interface TopicRoutingDependencies extends LocalEventDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly links: Links;
+  /** Whether `links` connects the replicas of one node, for stale reads. */
+  readonly isCopy?: boolean;
+  /**
+   * The topics that prepared transactions have locked. Replicas that serve stale reads have none.
+   */
+  readonly heldTopics?: TopicLocks;
+  readonly warn: (message: string) => void;
+}
