@@ -34,9 +34,9 @@ const encodings: readonly (readonly [name: string, key: Key, bytes: string])[] =
   ["keyU48 2^32", keyU48(2 ** 32), "000100000000"],
   ["keyU48 a time in ms", keyU48(1_700_000_000_000), "018bcfe56800"],
   ["keyU48 largest", keyU48(keyU48Max), "ffffffffffff"],
-  ["keyText empty", encodeKeyText(""), "0001"],
-  ["keyText a", encodeKeyText("a"), "610001"],
-  ["keyText umlaut", encodeKeyText("ü"), "c3bc0001"],
+  ["encodeKeyText empty", encodeKeyText(""), "0001"],
+  ["encodeKeyText a", encodeKeyText("a"), "610001"],
+  ["encodeKeyText umlaut", encodeKeyText("ü"), "c3bc0001"],
   ["keyBytes with a zero", encodeKeyBytes("a\x00b"), "6100ff620001"],
   ["keyBytes that looks like an end", encodeKeyBytes("\x00\x01"), "00ff010001"],
 ];

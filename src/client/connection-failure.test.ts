@@ -17,7 +17,7 @@ const cases = [
 ] as const;
 
 for (const [code, details, expected] of cases) {
-  test(`nameServer() names the server for "${details}"`, () => {
+  test(`addServerAddress() names the server for "${details}"`, () => {
     const failure = { code, details, metadata: new Metadata() };
     addServerAddress(failure, "a:1");
     const error = errorFromStatus(failure);
@@ -25,7 +25,7 @@ for (const [code, details, expected] of cases) {
   });
 }
 
-test("nameServer() leaves a database error unchanged", () => {
+test("addServerAddress() leaves a database error unchanged", () => {
   const failure = toGrpcStatus(new CronosError("UNAVAILABLE", "Shard 2 is down"));
   addServerAddress(failure, "a:1");
   assert.equal(failure.details, "Shard 2 is down");

@@ -66,7 +66,7 @@ const furtherCalls: Readonly<Record<string, Ask>> = {
 };
 
 for (const [name, call] of Object.entries({ ...calls, ...furtherCalls })) {
-  test(`eventCalls() return the same results as the engine: ${name}`, async (t) => {
+  test(`createEventCalls() return the same results as the engine: ${name}`, async (t) => {
     const { events: fake, listener } = await serveFakeEvents(t);
     const database = await connect(listener.address);
     t.after(() => database.close());
@@ -81,7 +81,7 @@ for (const [name, call] of Object.entries({ ...calls, ...furtherCalls })) {
   });
 }
 
-test("eventCalls() without rpcs use DataService, with the same results and checks", async (t) => {
+test("createEventCalls() without rpcs use DataService, with the same results and checks", async (t) => {
   const { database, address } = await serveDatabase(t);
   const names = { isCommand: () => true, isCategory: () => true };
   await database.users.change("ann", ["on", ">p", "+@all", "~orders", "ns:shop"], names);
@@ -107,7 +107,7 @@ test("eventCalls() without rpcs use DataService, with the same results and check
   );
 });
 
-test("eventCalls() reject with the engine's NOT_FOUND errors", async (t) => {
+test("createEventCalls() reject with the engine's NOT_FOUND errors", async (t) => {
   const { listener } = await serveFakeEvents(t);
   const { events, close } = await connect(listener.address);
   t.after(close);

@@ -8,6 +8,7 @@ import type { Database } from "../engine/library/database-api.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { connect } from "./connect.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
+import { createLibraryDatabase } from "../jobs/with-jobs.ts";
 
 test("remote transact() applies all writes in all namespaces, and returns the result", async (t) => {
   const { remote, database } = await serveDatabase(t);
@@ -247,7 +248,8 @@ for (const step of ["begin", "write", "commit"] as const) {
 
 for (const mode of ["database", "remote"] as const) {
   test(`${mode}: an async helper that is not awaited is stored completely or not at all`, async (t) => {
-    const db: Database = (await serveDatabase(t))[mode];
+    const { database, remote } = await serveDatabase(t);
+    const db: Database = mode === "remote" ? remote : createLibraryDatabase(database);
     const save = (ids: readonly number[]) => {
       return db.transact(async (tx) => {
         const insert = async (_id: number) => tx.bucket("lines").insert({ _id });
@@ -267,7 +269,8 @@ for (const mode of ["database", "remote"] as const) {
   });
 
   test(`${mode}: errors that the function has handled may arrive after it returns`, async (t) => {
-    const db: Database = (await serveDatabase(t))[mode];
+    const { database, remote } = await serveDatabase(t);
+    const db: Database = mode === "remote" ? remote : createLibraryDatabase(database);
     await db.keys.set("text", "a");
     await db.transact(async (tx: RemoteTransaction) => {
       await tx.keys().increment("commits");

@@ -6,7 +6,7 @@ import { dataOperations } from "../protocols/grpc/services/data-operations.ts";
 import { isReadOnlyCall, CallRetries } from "./retries.ts";
 import type { ServerChannel } from "./server-channel.ts";
 
-test("isReading() identifies the read-only data operations", () => {
+test("isReadOnlyCall() identifies the read-only data operations", () => {
   for (const [operation, { operation: row }] of dataOperations) {
     const isKnown = isReadOnlyCall("Call", { operation });
     // A wait for a result is repeated by remote-result.ts, with the time that is left.
@@ -25,7 +25,7 @@ const calls = [
 ] as const;
 
 for (const [service, name, expected] of calls) {
-  test(`isReading() of ${service}.${name}`, () => {
+  test(`isReadOnlyCall() of ${service}.${name}`, () => {
     assert.equal(isReadOnlyCall(name, {}), expected);
   });
 }

@@ -14,7 +14,7 @@ const good: readonly (readonly [given: unknown, addresses: readonly string[]])[]
 ];
 
 for (const [given, addresses] of good) {
-  test(`serverAddresses() of ${JSON.stringify(given)}`, () => {
+  test(`parseServerAddresses() of ${JSON.stringify(given)}`, () => {
     assert.deepEqual(parseServerAddresses(given), addresses);
   });
 }
@@ -29,7 +29,7 @@ const wrong: readonly (readonly [given: unknown, named: string])[] = [
 ];
 
 for (const [given, named] of wrong) {
-  test(`serverAddresses() refuses ${JSON.stringify(given)}`, () => {
+  test(`parseServerAddresses() refuses ${JSON.stringify(given)}`, () => {
     const message = `Address must be "host:port" of the server's gRPC interface: got ${named}`;
     assert.throws(() => parseServerAddresses(given), { code: "INVALID_ARGUMENT", message });
   });

@@ -19,7 +19,7 @@ const cases = [
 ] as const;
 
 for (const [name, all, isCutOff] of cases) {
-  test(`CutOffWatch of a node without a leader that ${name}`, async () => {
+  test(`CutOffDetector of a node without a leader that ${name}`, async () => {
     const clock = new SimulatedClock();
     const watch = new CutOffDetector(clock, { all }, TICK_MS);
     // A stall counts as one tick.
@@ -34,7 +34,7 @@ for (const [name, all, isCutOff] of cases) {
   });
 }
 
-test("CutOffWatch of a node that reaches a follower, but only a minority of the NATS servers", async () => {
+test("CutOffDetector of a node that reaches a follower, but only a minority of the NATS servers", async () => {
   const clock = new SimulatedClock();
   const watch = new CutOffDetector(clock, { all: [other("following", 0)] }, TICK_MS);
   for (let tick = 0; tick < 10; tick++) {

@@ -9,7 +9,7 @@ const failures = {
 };
 
 for (const [name, fail] of Object.entries(failures)) {
-  test(`StopPatience gives up when the servers ${name} for three timeouts`, async () => {
+  test(`ShutdownTimeout gives up when the servers ${name} for three timeouts`, async () => {
     const clock = new SimulatedClock();
     const giveUps: number[] = [];
     const startMs = clock.monotonic();

@@ -16,7 +16,7 @@ const cases = [
 ] as const;
 
 for (const [rule, { up, current, replicas }, expected] of cases) {
-  test(`keepStreams() ${rule}`, async () => {
+  test(`reconcileStreams() ${rule}`, async () => {
     const clock = new SimulatedClock();
     const done: string[] = [];
     const servers = up.split("").map((name) => {

@@ -38,8 +38,8 @@ test("isListening() is true while the listener is busy, not once its thread ende
   const directory = await directoryFor(t);
   const source = `
     const { workerData, parentPort } = require("node:worker_threads");
-    import(workerData.module).then(async ({ listenIn }) => {
-      await listenIn(workerData.directory, "s");
+    import(workerData.module).then(async ({ listenOnLockSocket }) => {
+      await listenOnLockSocket(workerData.directory, "s");
       parentPort.postMessage("listens");
       for (;;);
     });
@@ -52,7 +52,7 @@ test("isListening() is true while the listener is busy, not once its thread ende
   assert.equal(await isListening(directory, "s"), false);
 });
 
-test("listenIn() rejects if the socket cannot be created", async (t) => {
+test("listenOnLockSocket() rejects if the socket cannot be created", async (t) => {
   const directory = await directoryFor(t);
   await assert.rejects(listenOnLockSocket(join(directory, "none"), "s"));
 });

@@ -15,7 +15,7 @@ export interface SocketEvents {
   readonly end: () => void;
   readonly close: () => void;
   /**
-   * How long a forwarded client may keep its socket open after the leader has closed the
+   * Called on a socket error, which is always followed by `close` for the same
    * connection.
    */
   readonly error?: () => void;

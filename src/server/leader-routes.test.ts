@@ -8,7 +8,11 @@ import { LeaderRoutes } from "./leader-routes.ts";
 
 test("LeaderRoutes waits for a leader, but not for ever", async () => {
   const clock = new SimulatedClock();
-  const streams = { open: (to: string) => ({ to, isTaken: true }), breakThose: () => {}, size: 0 };
+  const streams = {
+    open: (to: string) => ({ to, isAccepted: true }),
+    destroyMatching: () => {},
+    size: 0,
+  };
   const node = { leader: undefined as string | undefined, streams };
   const own = { refusal: undefined as string | undefined };
   const routes = new LeaderRoutes({
@@ -27,7 +31,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   await clock.advance(1_000);
   node.leader = "n2";
   await clock.advance(100);
-  assert.deepEqual(await connecting, { to: "n2", isTaken: true });
+  assert.deepEqual(await connecting, { to: "n2", isAccepted: true });
   node.leader = undefined;
   const movedOn = assert.rejects(route.connect({}), { code: "UNAVAILABLE", message: "Cut off" });
   await clock.advance(1_000);

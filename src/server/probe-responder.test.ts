@@ -10,7 +10,7 @@ import { RealClock } from "../ports/real-clock.ts";
 import { createProbeResponder } from "./probe-responder.ts";
 
 for (const isOnly of [false, true]) {
-  test(`probeResponder() serves paused sockets with TLS, tls-only ${isOnly}`, async (t) => {
+  test(`createProbeResponder() serves paused sockets with TLS, tls-only ${isOnly}`, async (t) => {
     const authority = new CertificateAuthority();
     const { cert, key } = authority.issue();
     const tls = { content: { cert: Buffer.from(cert), key: Buffer.from(key) }, isOnly };

@@ -14,19 +14,19 @@ const cases = [
 ] as const;
 
 for (const [message, expected] of cases) {
-  test(`terminalLines() shows ${JSON.stringify(message.msg)} with its time and fields`, () => {
+  test(`formatLogForTerminal() shows ${JSON.stringify(message.msg)} with its time and fields`, () => {
     assert.equal(formatLogForTerminal(`${JSON.stringify(message)}\n`), expected);
   });
 }
 
-test("terminalLines() shows an error's stack trace", () => {
+test("formatLogForTerminal() shows an error's stack trace", () => {
   const lines: string[] = [];
   const log = pino({}, { write: (line) => void lines.push(formatLogForTerminal(line)) });
   log.error({ err: new Error("Broken") }, "A call failed");
   assert.match(lines.join(""), /^\S+Z {2}ERROR {2}A call failed\n {4}Error: Broken\n {8}at /);
 });
 
-test("terminalLines() leaves other lines alone", () => {
+test("formatLogForTerminal() leaves other lines alone", () => {
   for (const line of ["no JSON\n", "5\n", '{"a":1}\n'])
     assert.equal(formatLogForTerminal(line), line);
 });

@@ -56,7 +56,7 @@ export class LoopbackNetwork {
       hasEnded = true;
       cut();
     };
-    const calls = { stream, leave: () => {}, ownerOf: () => undefined } as unknown as RpcClient;
+    const calls = { stream, failOver: () => {}, ownerOf: () => undefined } as unknown as RpcClient;
     return { calls, cut, end };
   }
 }

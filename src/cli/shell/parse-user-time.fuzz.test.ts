@@ -31,7 +31,7 @@ const parts = [
 for (const seed of seeds(1, 20)) {
   const options = { seed, numRuns: rounds(500, 20_000) };
 
-  test(`typedTime() reads what the shell and programs write, seed ${seed}`, () => {
+  test(`parseUserTime() reads what the shell and programs write, seed ${seed}`, () => {
     const isRead = (time: number, zone: ShellTimeZone): void => {
       const setting = { now: Date.now(), zone, isAhead: false };
       assert.equal(parseUserTime(new Date(time).toISOString(), setting), time);
@@ -44,7 +44,7 @@ for (const seed of seeds(1, 20)) {
     fc.assert(fc.property(times, zones, isRead), options);
   });
 
-  test(`typedTime() resolves a time of day to its next occurrence, seed ${seed}`, () => {
+  test(`parseUserTime() resolves a time of day to its next occurrence, seed ${seed}`, () => {
     const isNext = (now: number, zone: ShellTimeZone, minute: number): void => {
       const text = `${Math.floor(minute / 60)}:${String(minute % 60).padStart(2, "0")}`;
       const time = parseUserTime(text, { now, zone, isAhead: true }) ?? 0;

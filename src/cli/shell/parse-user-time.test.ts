@@ -35,12 +35,12 @@ const cases = [
 ] as const;
 
 for (const [text, expected] of cases) {
-  test(`typedTime() reads ${text}`, () => {
+  test(`parseUserTime() reads ${text}`, () => {
     assert.equal(parseUserTime(text, { now, zone, isAhead: true }), Date.parse(expected));
   });
 }
 
-test("typedTime() rejects ambiguous input", () => {
+test("parseUserTime() rejects ambiguous input", () => {
   const wrong = [
     "9",
     "24:00",

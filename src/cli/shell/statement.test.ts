@@ -33,12 +33,12 @@ const lines = {
 };
 
 for (const [kind, all] of Object.entries(lines)) {
-  test(`statementOf() recognizes lines of the kind ${kind}`, () => {
+  test(`classifyLine() recognizes lines of the kind ${kind}`, () => {
     for (const line of all) assert.equal(classifyLine(line).kind, kind, line);
   });
 }
 
-test("statementOf() leaves a semicolon where it may be data", () => {
+test("classifyLine() leaves a semicolon where it may be data", () => {
   assert.deepEqual(classifyLine("SET a b;"), { kind: "redis", text: "SET a b;" });
   assert.deepEqual(classifyLine("COMMIT;"), { kind: "redis", text: "COMMIT" });
   assert.equal(Reflect.get(classifyLine("publish a b c;"), "rest"), "a b c;");

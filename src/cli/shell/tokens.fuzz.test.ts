@@ -17,7 +17,7 @@ const lineOf = (signs: string) => fc.string({ unit: fc.constantFrom(...signs), m
 for (const seed of seeds(1, 20)) {
   const options = { seed, numRuns: rounds(1000, 20_000) };
 
-  test(`tokensOf() round-trips strings, bytes and JSON, seed ${seed}`, () => {
+  test(`tokenize() round-trips strings, bytes and JSON, seed ${seed}`, () => {
     const texts = fc.array(fc.oneof(fc.string({ unit: "binary" }), lineOf(` "'\\{[]}ax`)));
     const isSame = (all: string[], bytes: Uint8Array, value: unknown): void => {
       const json = JSON.stringify([value], null, 1).replaceAll("\n", "");
@@ -31,7 +31,7 @@ for (const seed of seeds(1, 20)) {
     fc.assert(fc.property(texts, fc.uint8Array(), fc.jsonValue(), isSame), options);
   });
 
-  test(`tokensOf() agrees with the inline commands of the server, seed ${seed}`, () => {
+  test(`tokenize() agrees with the inline commands of the server, seed ${seed}`, () => {
     const agrees = (line: string): void => {
       const expected = splitWords(Buffer.from(line));
       if (expected === undefined) assert.throws(() => tokenize(line), isCronosError);

@@ -11,7 +11,7 @@ const cases = [
 ] as const;
 
 for (const [line, expected] of cases) {
-  test(`tokensOf() reads ${line}`, () => {
+  test(`tokenize() reads ${line}`, () => {
     assert.deepEqual(
       tokenize(line).map(({ text }) => text),
       expected,
@@ -19,7 +19,7 @@ for (const [line, expected] of cases) {
   });
 }
 
-test("tokensOf() says where a line is wrong", () => {
+test("tokenize() says where a line is wrong", () => {
   assert.throws(() => tokenize('SET a "b'), /The quote in line 1, column 7 is not closed/);
   assert.throws(() => tokenize('SET "a"b'), /closing quote in line 1, column 7 must be followed/);
   assert.throws(() => tokenize('SET a {"b": c}'), /must be JSON: line 1, column 13 has unexpected/);

@@ -65,8 +65,8 @@ async function insert(
     try {
       return (await db.command({ ...command, bypassDocumentValidation: true })) as InsertReply;
     } catch (error) {
-      // If the user may not bypass validation, retry with it, so that valid documents are still
-      // copied.
+      // If the user may not bypass validation, retry without the bypass, so that valid documents
+      // are still copied.
       if (!(error instanceof MongoServerError && error.code === UNAUTHORIZED)) throw error;
     }
   }

@@ -59,7 +59,7 @@ const cases: readonly (readonly [row: string, name: string])[] = [
 ];
 
 for (const [row, name] of cases) {
-  test(`rowName() says ${name.slice(0, 80)}`, () => {
+  test(`describeRow() says ${name.slice(0, 80)}`, () => {
     const topicName = (id: number) => (id === 3 ? "mail" : undefined);
     assert.equal(
       describeRow(row, (id) => (id === 7 ? "shop" : undefined), topicName),

@@ -8,7 +8,11 @@ test("a long write waits for durability after every second slice", async () => {
   const waits: string[] = [];
   const wait = (what: string) => async (): Promise<void> => void waits.push(what);
   const longWrites = { checkTime: () => {} };
-  const shard = { tipDurable: wait("disk"), room: wait("room"), longWrites } as unknown as Shard;
+  const shard = {
+    tipDurable: wait("disk"),
+    backpressure: wait("room"),
+    longWrites,
+  } as unknown as Shard;
   const clock = { soon: (run: () => void) => void (waits.push("turn"), run()) } as unknown as Clock;
   const pace = new WriteThrottle({ shard, clock });
   for (let slice = 0; slice < 3; slice++) await pace.next();

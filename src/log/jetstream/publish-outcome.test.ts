@@ -29,7 +29,7 @@ const cases: readonly (readonly [string, unknown, string])[] = [
 ];
 
 for (const [name, error, expected] of cases) {
-  test(`outcomeOfError() of ${name} is ${expected}`, () => {
+  test(`publishOutcomeOfError() of ${name} is ${expected}`, () => {
     const outcome = publishOutcomeOfError("s", error);
     assert.equal(outcome.kind === "refused" ? outcome.error.code : outcome.kind, expected);
   });

@@ -36,13 +36,13 @@ test("checkStreamConfig() refuses a stream that copies another", () => {
 });
 
 for (const shard of ["", "a.b", "a b", "a*", "x".repeat(65)]) {
-  test(`checkSettings() refuses the shard name ${JSON.stringify(shard)}`, () => {
+  test(`checkStreamSettings() refuses the shard name ${JSON.stringify(shard)}`, () => {
     assert.throws(() => checkStreamSettings({ shard, replicas: 3 }), /Shard name .* must be/);
   });
 }
 
 for (const replicas of [0, 6, 2.5, Number.NaN]) {
-  test(`checkSettings() refuses ${replicas} replicas`, () => {
+  test(`checkStreamSettings() refuses ${replicas} replicas`, () => {
     assert.throws(() => checkStreamSettings({ shard: "s", replicas }), /must be 1 to 5/);
   });
 }

@@ -74,7 +74,7 @@ const cases: Readonly<Record<string, Case>> = {
 };
 
 for (const [name, { damage, applied, lost, head }] of Object.entries(cases)) {
-  test(`cutLog() makes the log usable after the loss of ${name}`, async () => {
+  test(`truncateLog() makes the log usable after the loss of ${name}`, async () => {
     const disk = new SimulatedDisk(new SeededRandom(1));
     const first = await openOn(disk);
     await append(first, 7);

@@ -48,19 +48,19 @@ const toHex = (value: Uint8Array | undefined) =>
   value === undefined ? "none" : Buffer.from(value).toString("hex");
 
 for (const [kind, old, param, result] of cases) {
-  test(`mutation() ${kind} of ${old} by ${param} is ${result}`, () => {
+  test(`createMutation() ${kind} of ${old} by ${param} is ${result}`, () => {
     const value = createMutation(kind, Buffer.from(param, "hex"))(fromHex(old), stamp);
     assert.equal(toHex(value), result);
   });
 }
 
-test("mutation() SET_VERSIONSTAMPED_VALUE puts the stamp where the last four bytes say", () => {
+test("createMutation() SET_VERSIONSTAMPED_VALUE puts the stamp where the last four bytes say", () => {
   const param = Buffer.concat([Buffer.alloc(12, 0x11), Buffer.from([1, 0, 0, 0])]);
   const value = createMutation("SET_VERSIONSTAMPED_VALUE", param)(undefined, stamp);
   assert.equal(toHex(value), `11${"aa".repeat(10)}11`);
 });
 
-test("mutation() SET_VERSIONSTAMPED_VALUE refuses a parameter without space for the stamp", () => {
+test("createMutation() SET_VERSIONSTAMPED_VALUE refuses a parameter without space for the stamp", () => {
   for (const param of [Buffer.alloc(0), Buffer.alloc(13), Buffer.alloc(14, 1)]) {
     assert.throws(
       () => createMutation("SET_VERSIONSTAMPED_VALUE", param),
@@ -69,7 +69,7 @@ test("mutation() SET_VERSIONSTAMPED_VALUE refuses a parameter without space for 
   }
 });
 
-test("mutation() APPEND_IF_FITS leaves a value that would become too large", () => {
+test("createMutation() APPEND_IF_FITS leaves a value that would become too large", () => {
   const old = Buffer.alloc(VALUE_BYTES_MAX);
   assert.equal(createMutation("APPEND_IF_FITS", Buffer.from("x"))(old, stamp), old);
 });

@@ -36,7 +36,7 @@ async function* refilled(count: number, onEnd = (): void => {}): AsyncGenerator<
   }
 }
 
-test("LentBody sends each chunk intact to a slow client", async (t) => {
+test("ReusedBufferBody sends each chunk intact to a slow client", async (t) => {
   const { answer, stalled } = await answerOf(t, refilled(24));
   await stalled();
   const expected = Buffer.concat(Array.from({ length: 24 }, (_, n) => Buffer.alloc(MB, n)));
@@ -44,7 +44,7 @@ test("LentBody sends each chunk intact to a slow client", async (t) => {
 });
 
 for (const manner of ["leaves", "takes nothing"]) {
-  test(`LentBody ends its source when the client ${manner}`, async (t) => {
+  test(`ReusedBufferBody ends its source when the client ${manner}`, async (t) => {
     let onEnd = (): void => {};
     const ended = new Promise<string>((resolve) => (onEnd = () => resolve("ended")));
     const patienceMs = manner === "leaves" ? undefined : 500;
@@ -56,7 +56,7 @@ for (const manner of ["leaves", "takes nothing"]) {
   });
 }
 
-test("LentBody aborts the response if its source fails", async (t) => {
+test("ReusedBufferBody aborts the response if its source fails", async (t) => {
   async function* failing(): AsyncGenerator<Uint8Array> {
     yield* refilled(1);
     throw new Error("broken");

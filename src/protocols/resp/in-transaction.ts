@@ -115,8 +115,8 @@ export function recordTransactionFailure(
   { spec, transaction, error }: Failure,
 ): void {
   if (!isFatalToTransaction(error)) return;
-  // A single command that exceeds a size limit leaves the transaction open, so that a client can
-  // write until it reaches the limit and then commit.
+  // After BEGIN, a single command that exceeds a size limit leaves the transaction open, so that a
+  // client can write until it reaches the limit and then commit.
   const isSingle = spec.name !== "exec" && spec.group !== "scripting" && !client.isInForwardedExec;
   if (!isSingle || !isSizeLimitError(error)) abortOnFatalError(transaction, error);
   if (spec.name === "BEGIN") client.hasFailedBegin = true;

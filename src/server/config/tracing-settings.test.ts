@@ -17,7 +17,8 @@ for (const text of [
   `${endpoint} TRACES_EXPORTER=none`,
   `${endpoint} TRACES_EXPORTER=unknown SDK_DISABLED=TRUE`,
 ]) {
-  test(`tracingSettings() is off with ${text}`, () => assert.equal(settingsOf(text), undefined));
+  test(`readTracingSettings() is off with ${text}`, () =>
+    assert.equal(settingsOf(text), undefined));
 }
 
 for (const [text, expected] of [
@@ -36,7 +37,7 @@ for (const [text, expected] of [
     ["http/protobuf", false, 0.25, false],
   ],
 ] as const) {
-  test(`tracingSettings() reads ${text}`, () => {
+  test(`readTracingSettings() reads ${text}`, () => {
     const { otlp, hasConsole, ratio, isParentBased } = settingsOf(text) ?? assert.fail("Off");
     assert.deepEqual([otlp, hasConsole, ratio, isParentBased], expected);
   });
@@ -51,5 +52,6 @@ for (const [text, message] of [
   [`${endpoint} TRACES_SAMPLER=traceidratio TRACES_SAMPLER_ARG=5%`, /"5%": expected a number /],
   [`${endpoint} BSP_MAX_QUEUE_SIZE=0`, /QUEUE_SIZE "0": expected a whole number from 1 to /],
 ] as const) {
-  test(`tracingSettings() refuses ${text}`, () => assert.throws(() => settingsOf(text), message));
+  test(`readTracingSettings() refuses ${text}`, () =>
+    assert.throws(() => settingsOf(text), message));
 }

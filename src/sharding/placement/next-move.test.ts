@@ -17,7 +17,7 @@ function settled(loads: readonly number[], shards: readonly number[], pinned?: n
   }
 }
 
-test("nextMove() moves the busiest unit that fits a large gap", () => {
+test("chooseNextMove() moves the busiest unit that fits a large gap", () => {
   assert.deepEqual(settled([50_000], [0, 1]), [0]);
   assert.deepEqual(settled([300, 300, 300], [0, 1]), [0, 0, 0]);
   assert.deepEqual(settled([9_000, 100], [0, 1]), [0, 0]);
@@ -29,7 +29,7 @@ test("nextMove() moves the busiest unit that fits a large gap", () => {
 });
 
 for (const seed of seeds(1, 30)) {
-  test(`nextMove() converges under any steady load, seed ${seed}`, () => {
+  test(`chooseNextMove() converges under any steady load, seed ${seed}`, () => {
     const random = new SeededRandom(seed);
     for (let run = 0; run < 100; run++) {
       const loads = Array.from({ length: 1 + random.below(20) }, () => random.below(200) ** 2);

@@ -53,7 +53,7 @@ const cases: readonly Case[] = [
 ];
 
 for (const [what, pages, root, missing] of cases) {
-  test(`namesMissingPage() of ${what}: ${missing}`, (t) => {
+  test(`refersToMissingPage() of ${what}: ${missing}`, (t) => {
     const directory = mkdtempSync(join(tmpdir(), "cronosdb-pages-"));
     const path = join(directory, "pages");
     writeFileSync(path, Buffer.concat(pages));

@@ -23,7 +23,7 @@ import { checkMapCanGrow } from "./map-size.ts";
 import { repairRow } from "./repair-row.ts";
 import type { DamagedRow } from "./repair-row.ts";
 
-/** The maximum rows and bytes that are copied in one commit. */
+/** The copied rows are committed when they reach either of these limits. */
 const sliceRowsMax = 10_000;
 const sliceBytesMax = 16 * 1024 * 1024;
 

@@ -37,7 +37,7 @@ async function rowsLeft(disk: SimulatedDisk, reverse: boolean): Promise<number> 
   return rows.length;
 }
 
-test("mendRuns() corrects one wrong byte anywhere in a page", async () => {
+test("repairRuns() corrects one wrong byte anywhere in a page", async () => {
   const { disk, file, size } = await treeOnDisk();
   // The footer is not a page, so it cannot be repaired.
   for (let at = 3; at < size - 100; at += 4_001) {
@@ -53,7 +53,7 @@ for (const [where, at] of [
   ["first", 10],
   ["a", 30_000],
 ] as const) {
-  test(`mendRuns() discards ${where} page of rows only if the loss is accepted`, async () => {
+  test(`repairRuns() discards ${where} page of rows only if the loss is accepted`, async () => {
     const { disk, file } = await treeOnDisk();
     for (const byte of [0, 20, 40]) disk.flipBit(file, at + byte, 1);
     const told = await repairRuns(disk, "tree", false);
@@ -77,7 +77,7 @@ const brokenFiles = {
 };
 
 for (const [what, breakFile] of Object.entries(brokenFiles)) {
-  test(`mendRuns() drops a file that ${what} only if the loss is accepted`, async () => {
+  test(`repairRuns() drops a file that ${what} only if the loss is accepted`, async () => {
     const { disk, file } = await treeOnDisk();
     await breakFile(disk, file);
     const told = await repairRuns(disk, "tree", false);

@@ -36,7 +36,7 @@ const prefixes: readonly (readonly [string, boolean])[] = [
 ];
 
 for (const [prefix, expected] of prefixes) {
-  test(`selectionOf() with prefix "${prefix}" ${expected ? "takes" : "leaves"} über-1`, () => {
+  test(`compileEventSelector() with prefix "${prefix}" ${expected ? "takes" : "leaves"} über-1`, () => {
     assert.equal(isMatch(matcherOf({ prefix }), id), expected);
   });
 }
@@ -62,12 +62,12 @@ const tagged: readonly (readonly [string, Record<string, string>, readonly Buffe
 ];
 
 for (const [name, meta, tags, expected] of tagged) {
-  test(`selectionOf() with meta ${expected ? "takes" : "leaves"} an event with ${name}`, () => {
+  test(`compileEventSelector() with meta ${expected ? "takes" : "leaves"} an event with ${name}`, () => {
     assert.equal(isMatch(matcherOf({ meta }), id, ...tags), expected);
   });
 }
 
-test("selectionOf() removes repeated ids; idMatcher() compares whole ids", () => {
+test("compileEventSelector() removes repeated ids; idMatcher() compares whole ids", () => {
   const selection = compileEventSelector({ topic, ids: ["a", "über-1", "a"] });
   assert.ok(selection.kind === "ids");
   assert.deepEqual([...selection.ids], ["a", "über-1"]);
@@ -75,7 +75,7 @@ test("selectionOf() removes repeated ids; idMatcher() compares whole ids", () =>
   assert.equal(isMatch(idMatcher(new Set(["über", "neighbour"])), id), false);
 });
 
-test("selectionOf() reports what is wrong with a selector", () => {
+test("compileEventSelector() reports what is wrong with a selector", () => {
   const many = Array.from({ length: 100_001 }, (_, k) => `${k}`);
   const wrong: readonly (readonly [Omit<EventSelectorInput, "topic">, RegExp])[] = [
     [{}, /exactly one of ids, prefix and meta: it has 0/],

@@ -1,8 +1,8 @@
 /**
  * A linked list of the fired events between a group's position and the point up to which the fired
  * log was read, in firing order. Each node is a range of consecutive events (a span), which is
- * queued, "out" (delivered) or settled (finished: acknowledged, or moved to a retry, parked or dead
- * letter row):
+ * queued, "out" (delivered) or settled (finished: acknowledged, skipped, or moved to a retry,
+ * parked or dead letter row):
  *
  *   … settled | span ── span ── span ── span | not read yet …
  *             head                      read

@@ -120,7 +120,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
 
   /**
    * The sequence number before which all events are acknowledged or copied to retry, parked or dead
-   * letter rows, so that retention may remove them.
+   * letter rows, or were skipped, so that retention may remove them.
    */
   get settledSequence(): number {
     return this.#spans.sequence;

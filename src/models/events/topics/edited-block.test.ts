@@ -62,7 +62,7 @@ for (const [name, payloadBytes, pieces] of [
   ["small", 10, 1],
   ["large", 1500, 5],
 ] as const) {
-  test(`changedBlock() of a ${name} block changes these events and no others`, () => {
+  test(`editBlock() of a ${name} block changes these events and no others`, () => {
     const events = Array.from({ length: 100 }, (_, k) => event(k, payloadBytes));
     const block = blockOf(events, (k) => 1000 + (k % 3));
     const expected = (k: number): unknown[] => {
@@ -82,7 +82,7 @@ for (const [name, payloadBytes, pieces] of [
   });
 }
 
-test("changedBlock() stores equal due times once", () => {
+test("editBlock() stores equal due times once", () => {
   const block = blockOf([event(0, 1), event(1, 1)], () => 1000);
   const change = { kind: "reschedule", at: 8, due: 8 } as const;
   const [piece] = editBlock(block, new Uint8Array([1, 1]), change);

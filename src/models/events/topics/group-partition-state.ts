@@ -14,7 +14,7 @@ export interface GroupPartitionState {
   offer(spans: readonly FiredSpan[]): void;
   /**
    * The sequence number before which all events are acknowledged or copied to retry, parked or dead
-   * letter rows.
+   * letter rows, or were skipped.
    */
   readonly settledSequence: number;
   /** The number of fired events that wait for a delivery or a retry. */

@@ -39,7 +39,7 @@ function storeOf(blocks: ReadonlyMap<number, number>): ReadView & { looks: numbe
   };
 }
 
-test("BlockAhead returns all blocks of series with ascending ids in few lookups", () => {
+test("BlockReadAhead returns all blocks of series with ascending ids in few lookups", () => {
   const stored = new Map(Array.from({ length: 5000 }, (_, id) => [id + 1, (id % 3) + 1]));
   const store = storeOf(stored);
   const ahead = new BlockReadAhead(store, at);
@@ -60,7 +60,7 @@ const useless: readonly (readonly [string, number, (place: number) => number])[]
 ];
 
 for (const [name, blocks, idAt] of useless) {
-  test(`BlockAhead falls back to individual lookups for ${name}`, () => {
+  test(`BlockReadAhead falls back to individual lookups for ${name}`, () => {
     const store = storeOf(new Map(Array.from({ length: 100 }, (_, id) => [id + 1, blocks])));
     const ahead = new BlockReadAhead(store, at);
     for (let place = 0; place < 100; place++) ahead.blocksOf(idAt(place));

@@ -52,13 +52,13 @@ const symbols = [
 ] as const;
 
 for (const [symbol, file] of symbols) {
-  test(`reflectionAnswer() finds the file of ${JSON.stringify(symbol)}: ${file}`, () => {
+  test(`reflectionResponse() finds the file of ${JSON.stringify(symbol)}: ${file}`, () => {
     const answer = reflectionResponse({ file_containing_symbol: symbol }, services);
     assert.deepEqual(answer, file === undefined ? missing(answer) : withFile(answer, file));
   });
 }
 
-test("reflectionAnswer() returns files by name, and finds no extensions", () => {
+test("reflectionResponse() returns files by name, and finds no extensions", () => {
   const byName = reflectionResponse({ file_by_filename: ownFile }, services);
   assert.deepEqual(byName, withFile(byName, ownFile));
   for (const request of [

@@ -17,7 +17,7 @@ const cases: readonly (readonly [string, readonly string[] | undefined])[] = [
 ];
 
 for (const [text, expected] of cases) {
-  test(`itemsOf() finds the items of ${JSON.stringify(text)}`, () => {
+  test(`findArrayItems() finds the items of ${JSON.stringify(text)}`, () => {
     const json = Buffer.from(text);
     const items = findArrayItems(json)?.map(({ start, end }) => json.toString("utf8", start, end));
     assert.deepEqual(items, expected);

@@ -21,12 +21,12 @@ const cases: readonly (readonly [Error, ErrorContext, readonly string[] | undefi
 ];
 
 for (const [error, place, labels] of cases) {
-  test(`failureAnswer() of "${error.message}" in ${JSON.stringify(place)} is labelled`, () => {
+  test(`errorReply() of "${error.message}" in ${JSON.stringify(place)} is labelled`, () => {
     assert.deepEqual(errorReply(error, place).get("errorLabels"), labels);
   });
 }
 
-test("failureAnswer() has MongoDB's number and name for every code of ours", () => {
+test("errorReply() has MongoDB's number and name for every code of ours", () => {
   const expected: Partial<Record<ErrorCode, readonly BsonValue[]>> = {
     CONFLICT: [112, "WriteConflict"],
     PERMISSION_DENIED: [13, "Unauthorized"],
