@@ -9,8 +9,9 @@ import { budgetSecondsOf, endToEnd, hasOwnProcess, tierOf } from "./tiers.ts";
 export const suites = ["quick", "integration", "long", "e2e", "unit", "fuzz", "torture"] as const;
 export type Suite = (typeof suites)[number];
 
-/** More files of src/ in a process save little, and leave a core idle at the end of a run. */
-const UNIT_FILES_PER_PROCESS = 120;
+/** More files in a process save little, and leave a core idle at the end of a run. */
+const QUICK_FILES_PER_PROCESS = 200;
+const SLOW_FILES_PER_PROCESS = 60;
 
 export interface Selection {
   /** If undefined, the quick tier is used, or all tiers if there are filters. */
@@ -63,7 +64,10 @@ export function groupFiles(files: readonly string[]): string[][] {
 }
 
 function evenParts(files: readonly string[]): string[][] {
-  const count = Math.ceil(files.length / UNIT_FILES_PER_PROCESS);
+  const isQuick = files.every((file) => tierOf(file) === "quick");
+  const count = Math.ceil(
+    files.length / (isQuick ? QUICK_FILES_PER_PROCESS : SLOW_FILES_PER_PROCESS),
+  );
   const size = Math.ceil(files.length / count);
   return Array.from({ length: count }, (_, n) => files.slice(n * size, (n + 1) * size));
 }

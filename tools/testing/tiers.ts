@@ -3,10 +3,12 @@
  * of a path, and the longest one that matches a file applies.
  *
  *   quick        `npm test`; needs no other program
- *   integration  real servers, foreign clients, clusters, shards, the browser, installation
+ *   integration  real servers, foreign clients, clusters, shards, the browser, installation,
+ *                and the slow unit tests
  *   long         `npm run test:long`; CI runs a part of it (long-selection.ts)
  */
 import { benchSources } from "./bench-sources.ts";
+import { slowUnitTests } from "./slow-unit-tests.ts";
 
 export const tiers = ["quick", "integration", "long"] as const;
 export type Tier = (typeof tiers)[number];
@@ -84,7 +86,7 @@ export const tierByPath: ByPath<Tier> = {
     "quick",
   ),
   "test/": "integration",
-  // Beside their sources, but with NATS, Redis or InfluxDB, or with servers of several processes.
+  // These tests are beside their sources, but need NATS, Redis, InfluxDB or several processes.
   ...all(
     [
       "src/cli/bench/shard-loads.test.ts",
@@ -111,26 +113,7 @@ export const tierByPath: ByPath<Tier> = {
     ],
     "integration",
   ),
-  // Simulations of several shards, and the properties that take longest.
-  ...all(
-    [
-      "src/engine/backup/create-backup.fuzz.test.ts",
-      "src/engine/documents/index-entries.fuzz.test.ts",
-      "src/engine/documents/plans.fuzz.test.ts",
-      "src/engine/monitor/monitor.fuzz.test.ts",
-      "src/sharding/documents/",
-      "src/sharding/topics/",
-      "src/engine/series/points/point-views.test.ts",
-      "src/sharding/points/",
-      "src/engine/series/standing/continuous-runner.fuzz.test.ts",
-      "src/mql/expression/compile-expression.fuzz.test.ts",
-      "src/protocols/resp/routing/deferred-command.test.ts",
-      "src/sharding/links/notification-delays.test.ts",
-      "src/protocols/resp/routing/router.fuzz.test.ts",
-      "src/protocols/resp/transaction-failure.test.ts",
-    ],
-    "integration",
-  ),
+  ...all(slowUnitTests, "integration"),
   ...all(["bench/", ...Object.keys(longParts)], "long"),
 };
 
@@ -165,16 +148,17 @@ export const ownProcessByPath: ByPath<boolean> = {
 };
 
 const defaultBudgetSeconds: Readonly<Record<Tier, number>> = {
-  quick: 6,
+  quick: 3,
   integration: 25,
   long: Number.POSITIVE_INFINITY,
 };
 
 /** Seconds of processor time for the files that need more than the default of their tier. */
 export const budgetSecondsByPath: ByPath<number> = {
-  "test/crash/kill-events.test.ts": 9,
+  ...all(endToEnd, 9),
   "test/interruption/sample.test.ts": 12,
   "test/rights/rights.test.ts": 55,
+  "test/simulation/": 25,
   "test/simulation/shards.fuzz.test.ts": 60,
 };
 
