@@ -32,7 +32,7 @@ export class FollowerServers {
     this.#onError = options.onError;
   }
 
-  /** Starts a server on these rows, and returns a function that stops it. */
+  /** Starts a server that reads this follower's data, and returns a function that stops it. */
   serve(rows: FollowerRows): () => void {
     const follow = this.#follow;
     if (follow === undefined) return () => {};

@@ -246,7 +246,10 @@ export class LeaderLease implements Leadership {
     this.#beat();
   }
 
-  /** Whether the lease may be renewed. It may not while the stream appears to have lost claims. */
+  /**
+   * Whether the lease may be renewed. It is false while leadership claims seem to be missing from
+   * the NATS stream.
+   */
   get #isRenewable(): boolean {
     return !this.#hasEnded && this.isOurs && this.#shortSince === undefined;
   }

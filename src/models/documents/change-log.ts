@@ -330,8 +330,8 @@ export class ChangeLog {
     tx.onDurable(this.#onDurable);
     tx.onApplied(() => {
       recent.remove(scope);
-      // Mark the removed changes as lost for the enclosing scope, because a later watch of that
-      // scope could no longer store them in order.
+      // Record a gap in the recent changes of the parent scope. A change stream that starts there
+      // later could not add the removed changes to its history in order.
       const wider = enclosingScopes(scope)[1];
       if (wider !== undefined) recent.markLost(wider, newestAt);
     });

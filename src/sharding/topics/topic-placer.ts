@@ -75,8 +75,8 @@ export class TopicPlacer {
     model.consumers.claim = (topic, group = "") => {
       return this.#hasWebhook(topic, group) ? undefined : this.#bind(topic);
     };
-    // The previous software version sends all event changes of its transactions to the meta shard,
-    // so their topics must move here.
+    // During a rolling upgrade, older nodes send the event changes of every transaction to the meta
+    // shard. Move the affected topics to that shard.
     model.catalog.onRemote = ({ id }) => {
       if (parts.places.isUpgrading) this.#bring(id, META_SHARD).catch(() => {});
     };

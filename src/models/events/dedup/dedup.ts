@@ -83,8 +83,8 @@ export class DedupIndex {
   #hasStrayPages = false;
 
   /**
-   * `onFreeze` captures the offsets up to which ids are indexed, and must not include ids that are
-   * not added yet: add() may freeze a table in the middle of an operation.
+   * `onFreeze` is called when a table of ids becomes read-only, which add() can cause in the middle
+   * of an operation. It must capture only offsets whose ids have been added.
    */
   constructor(onFreeze: () => IndexedOffsetsWriter) {
     this.#onFreeze = onFreeze;

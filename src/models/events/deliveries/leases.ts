@@ -50,7 +50,7 @@ export class LeaseStore {
   }
 
   /**
-   * Deletes the lease of a delivery that no handler has after all, so that the delivery does not
+   * Deletes the lease of a delivery that no handler is working on, so that the delivery does not
    * fail if its consumer never reconnects.
    */
   stopped(delivery: Delivery): void {

@@ -152,8 +152,8 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
       this.spans.push({ at, span: must(at.take(1)) });
       return true;
     }
-    // If the delivery already covers cancelled events, leave this event queued. Together they would
-    // form a batch, which has no lease.
+    // If the delivery already covers cancelled events, leave this event queued. An ordered event
+    // needs a lease, and only a delivery of a single event gets one.
     if (!this.isEmpty) return false;
     const bytes = block.event(offset - block.firstOffset);
     const key = order.limiter.keyOf(bytes);

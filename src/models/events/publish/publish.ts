@@ -416,7 +416,7 @@ export class Publisher {
     tx.onApplied(() => this.#hooks.onScheduled(partition, dueMin));
   }
 
-  /** Puts the events that are due already into the fired log. */
+  /** Appends events that are already due to the log that consumer groups read (the fired log). */
   #fire(tx: Transaction, share: PartitionBatch, first: number): void {
     const { partition } = share;
     const spans = share.spans(true).map(({ due, position, count }) => {
