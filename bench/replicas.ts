@@ -14,7 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { must } from "../src/base/assert.ts";
-import { changeShards } from "../src/cli/cluster/remote-shards.ts";
+import { requestShardAction } from "../src/cli/cluster/remote-shards.ts";
 import { heartbeatSubjectOf } from "../src/cluster/nats-peers.ts";
 import { connectNats } from "../src/log/jetstream/connect-nats.ts";
 import { longLeaseFlags } from "../test/support/cluster-deadlines.ts";
@@ -70,7 +70,7 @@ export function benchMoves(options: ReplicaOptions): Promise<Measurements> {
     const load = await PacedLoad.start(nodes, options.keys);
     const all = [...nodes, added];
     const change = async (action: "add" | "drain", node: string): Promise<void> => {
-      await changeShards(added.url(""), action, { node });
+      await requestShardAction(added.url(""), action, { node });
       await waitForStableReplicas(all.filter(({ name }) => action === "add" || name !== node));
     };
     try {

@@ -12,7 +12,7 @@
 import { createHash } from "node:crypto";
 import { parseArgs } from "node:util";
 import { epoch } from "../src/base/ids.ts";
-import { keyU32, keyU48 } from "../src/base/key.ts";
+import { encodeKeyU32, encodeKeyU48 } from "../src/base/key.ts";
 import type { Key } from "../src/base/key.ts";
 import { MemoryLog } from "../src/log/memory/memory-log.ts";
 import { RealClock } from "../src/ports/real-clock.ts";
@@ -48,7 +48,7 @@ const workloads: Readonly<Record<string, Workload>> = {
 };
 
 function rowKey(number: number): Key {
-  return `row/${keyU32(number % 16)}${keyU48(number)}`;
+  return `row/${encodeKeyU32(number % 16)}${encodeKeyU48(number)}`;
 }
 
 function update(tx: Transaction, key: Key): void {

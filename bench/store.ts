@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { logIndex } from "../src/base/ids.ts";
-import { keyU32, keyU48 } from "../src/base/key.ts";
+import { encodeKeyU32, encodeKeyU48 } from "../src/base/key.ts";
 import type { Key } from "../src/base/key.ts";
 import type { ReadView } from "../src/store/base-tree.ts";
 import { openLmdbTree } from "../src/store/lmdb/lmdb-tree.ts";
@@ -143,7 +143,7 @@ async function flushed(
 }
 
 function keyOf(spread: number, n: number): Key {
-  return keyU32(spread) + "\0".repeat(10) + keyU48(n);
+  return encodeKeyU32(spread) + "\0".repeat(10) + encodeKeyU48(n);
 }
 
 function perSecond(count: number, start: number): number {

@@ -2,7 +2,7 @@
 import { FORWARDING_PIPELINE_DEPTH, formatCpuCost } from "../../src/cli/bench/forwarding-cost.ts";
 import type { ForwardingCost } from "../../src/cli/bench/forwarding-cost.ts";
 import { formatMoveStatistics } from "../../src/cli/bench/shard-move.ts";
-import type { MoveStatistics } from "../../src/cli/bench/shard-move.ts";
+import type { ShardMoveStatistics } from "../../src/cli/bench/shard-move.ts";
 import { formatMeasurement } from "./figures.ts";
 import type { Measurements } from "./figures.ts";
 import type { SingleShardComparison } from "./one-shard.ts";
@@ -33,7 +33,7 @@ export interface ScalingResults {
   readonly documents?: MeasurementsByProcessCount | undefined;
   readonly forwarding?: ForwardingCost | undefined;
   readonly transactions?: number | undefined;
-  readonly moving?: MoveStatistics | undefined;
+  readonly moving?: ShardMoveStatistics | undefined;
   /** The single-shard comparison, or null if there is no checkout to compare with. */
   readonly oneShard?: SingleShardComparison | null | undefined;
 }

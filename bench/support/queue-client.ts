@@ -8,9 +8,9 @@
  */
 import type { Percentiles } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
-import { createPacer } from "../../src/cli/bench/pacer.ts";
+import { createPublishPacer } from "../../src/cli/bench/pacer.ts";
 import { percentilesOfHistogram } from "../../src/cli/bench/percentiles.ts";
-import { EventTally } from "../../src/cli/bench/tally.ts";
+import { EventDeliveryCounter } from "../../src/cli/bench/tally.ts";
 
 export interface ClientOptions {
   readonly role: "publisher" | "worker";
@@ -118,12 +118,12 @@ async function publish<O extends ClientOptions>(
 ): Promise<PublisherReport> {
   const { batch, delayMs, sameDue } = options;
   const queue = await client.publisher(options);
-  const tally = new EventTally();
+  const tally = new EventDeliveryCounter();
   const latency = new Histogram();
   const startedAt = Date.now();
   const dueAt = startedAt + delayMs;
   const payload = "x".repeat(options.payloadBytes);
-  const next = createPacer(options, tally);
+  const next = createPublishPacer(options, tally);
   let calls = 0;
   const loop = async (): Promise<void> => {
     for (let more = next(); await more; more = next()) {

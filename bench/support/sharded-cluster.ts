@@ -1,6 +1,6 @@
 /** A cluster of three nodes that lead a shard each. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { changeShards, fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
+import { requestShardAction, fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
 import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import { longLeaseFlags } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
@@ -42,7 +42,7 @@ export async function measureLeadershipTransfer(node: NodeProcess): Promise<Meas
   };
   const to = (await settled(node)).shards[SHARDS - 2]?.leader;
   const writers = Array.from({ length: CLIENTS }, write);
-  await changeShards(node.url(""), "move", { shard: SHARDS - 1, node: to });
+  await requestShardAction(node.url(""), "move", { shard: SHARDS - 1, node: to });
   await settled(node);
   state.isOver = true;
   await Promise.all(writers);

@@ -3,7 +3,7 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { must } from "../../src/base/assert.ts";
 import { resolveBenchOptions } from "../../src/cli/bench/bench-options.ts";
 import { runBench } from "../../src/cli/bench/run-bench.ts";
-import { distributeTopics } from "../../src/cli/bench/shard-loads.ts";
+import { balanceTopicsAcrossShards } from "../../src/cli/bench/shard-loads.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
 import type { Measurements } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
@@ -53,7 +53,10 @@ export async function publishLoad(
       if (seconds > warmingS) marks.push({ ...progress, used: cpu() });
     },
   });
-  await Promise.all([running, distributeTopics({ http: must(server.ready.http) }, 12, running)]);
+  await Promise.all([
+    running,
+    balanceTopicsAcrossShards({ http: must(server.ready.http) }, 12, running),
+  ]);
   const first = marks[0];
   const last = marks[measuredS] ?? marks.at(-1);
   if (!isLimited || first === undefined || last === undefined) return {};

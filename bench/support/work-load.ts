@@ -5,7 +5,7 @@
  */
 import { connect } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
-import { EventTally } from "../../src/cli/bench/tally.ts";
+import { EventDeliveryCounter } from "../../src/cli/bench/tally.ts";
 import { libraryOf, thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { withDirectory, withServer } from "./cronosdb.ts";
@@ -57,7 +57,7 @@ async function work(options: WorkOptions): Promise<Measurements> {
     (await libraryOf(checkout)).open(directory);
   const db = await ("address" in place ? connect(place.address) : open(place.directory));
   await publish(db, events);
-  const counts: Counts = { tally: new EventTally(), durable: 0, refused: 0 };
+  const counts: Counts = { tally: new EventDeliveryCounter(), durable: 0, refused: 0 };
   counts.tally.markStored(counts.tally.take(events), events);
   const start = performance.now();
   const isDone = await Promise.race([consume(db, options, counts), stalled(counts)]);
@@ -69,7 +69,7 @@ async function work(options: WorkOptions): Promise<Measurements> {
 }
 
 interface Counts {
-  readonly tally: EventTally;
+  readonly tally: EventDeliveryCounter;
   /** The numbers of durable and of rejected acknowledgements. */
   durable: number;
   refused: number;

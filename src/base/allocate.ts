@@ -10,15 +10,16 @@ const SLAB_BYTES = 64 * 1024;
  * The smallest buffer that is cut from a slab. Smaller ones use Node's pool, because a buffer keeps
  * its whole slab alive.
  */
-const CUT_BYTES_MIN = 1024;
-const CUT_BYTES_MAX = SLAB_BYTES / 4;
+const SLAB_SLICE_BYTES_MIN = 1024;
+const SLAB_SLICE_BYTES_MAX = SLAB_BYTES / 4;
 
 let slab = new ArrayBuffer(0);
 let used = 0;
 
 /** Returns an uninitialized buffer, like Buffer.allocUnsafe(). */
 export function allocateBuffer(bytes: number): Buffer {
-  if (bytes < CUT_BYTES_MIN || bytes > CUT_BYTES_MAX) return Buffer.allocUnsafe(bytes);
+  if (bytes < SLAB_SLICE_BYTES_MIN || bytes > SLAB_SLICE_BYTES_MAX)
+    return Buffer.allocUnsafe(bytes);
   if (used + bytes > slab.byteLength) {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES).buffer;
     used = 0;

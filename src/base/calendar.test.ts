@@ -8,7 +8,7 @@ import {
   dateToEpochDays,
   isoWeekToEpochDays,
   isoWeekOf,
-  weekdayOf,
+  weekdayOfEpochDays,
   weekOfYear,
 } from "./calendar.ts";
 
@@ -22,7 +22,7 @@ test("dateToEpochDays() and epochDaysToDate() agree with JavaScript", () => {
     };
     assert.deepEqual(epochDaysToDate(days), expected);
     assert.equal(dateToEpochDays(expected), days);
-    assert.equal(weekdayOf(days), date.getUTCDay());
+    assert.equal(weekdayOfEpochDays(days), date.getUTCDay());
   }
   assert.equal(
     dateToEpochDays({ year: 2023, month: 14, day: 30 }),

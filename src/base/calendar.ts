@@ -63,7 +63,7 @@ export function localTimeToEpochDays(local: number): number {
 }
 
 /** Returns the day of the week, where 0 is Sunday. */
-export function weekdayOf(days: number): number {
+export function weekdayOfEpochDays(days: number): number {
   return modulo(days + 4, 7);
 }
 
@@ -84,7 +84,7 @@ export interface IsoWeek {
 
 /** Returns the ISO 8601 week of a day. A week belongs to the year that contains its Thursday. */
 export function isoWeekOf(days: number): IsoWeek {
-  const thursday = days + 3 - modulo(weekdayOf(days) - 1, 7);
+  const thursday = days + 3 - modulo(weekdayOfEpochDays(days) - 1, 7);
   return { year: epochDaysToDate(thursday).year, week: Math.ceil(dayOfYear(thursday) / 7) };
 }
 
@@ -93,12 +93,12 @@ export function isoWeekOf(days: number): IsoWeek {
  */
 export function isoWeekToEpochDays({ year, week }: IsoWeek): number {
   const fourth = dateToEpochDays({ year, month: 1, day: 4 });
-  return fourth - modulo(weekdayOf(fourth) - 1, 7) + (week - 1) * 7;
+  return fourth - modulo(weekdayOfEpochDays(fourth) - 1, 7) + (week - 1) * 7;
 }
 
 /**
  * Returns the week number for weeks that start on Sunday. Days before the first Sunday are week 0.
  */
 export function weekOfYear(days: number): number {
-  return Math.floor((dayOfYear(days) + 6 - weekdayOf(days)) / 7);
+  return Math.floor((dayOfYear(days) + 6 - weekdayOfEpochDays(days)) / 7);
 }

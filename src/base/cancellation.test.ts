@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cancellation } from "./cancellation.ts";
+import { CancellationSource } from "./cancellation.ts";
 
-test("Cancellation calls its remaining listeners once and keeps the first reason", () => {
-  const signal = new Cancellation();
+test("CancellationSource calls its remaining listeners once and keeps the first reason", () => {
+  const signal = new CancellationSource();
   const calls: string[] = [];
   const removed = (): void => void calls.push("removed");
   signal.addEventListener("abort", removed);

@@ -12,7 +12,7 @@ export interface CancelSignal {
   removeEventListener(type: "abort", listener: () => void): void;
 }
 
-export class Cancellation implements CancelSignal {
+export class CancellationSource implements CancelSignal {
   aborted = false;
   reason: unknown;
   #listeners: Set<() => void> | undefined;

@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { abbreviateValue, invalidField, describeValidNames } from "./invalid-argument.ts";
+import { abbreviateValue, invalidFieldError, describeValidNames } from "./invalid-argument.ts";
 
-test("invalidField() and abbreviateValue() keep long values short", () => {
-  assert.equal(invalidField("id", 7, "string").message, "Invalid id 7: expected string");
-  assert.equal(invalidField("id", undefined, "a value").message, "Invalid id: expected a value");
+test("invalidFieldError() and abbreviateValue() keep long values short", () => {
+  assert.equal(invalidFieldError("id", 7, "string").message, "Invalid id 7: expected string");
+  assert.equal(
+    invalidFieldError("id", undefined, "a value").message,
+    "Invalid id: expected a value",
+  );
   assert.equal(abbreviateValue("x".repeat(5_000)).length, 201);
   assert.equal(abbreviateValue({ a: [1] }), '{"a":[1]}');
   const deep = JSON.parse("[".repeat(100_000) + "]".repeat(100_000));

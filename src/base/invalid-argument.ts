@@ -12,15 +12,15 @@ const valueCharsMax = 200;
  * Returns an INVALID_ARGUMENT error with the field, its value (unless undefined) and the
  * expectation.
  */
-export function invalidField(field: string, value: unknown, expected: string): CronosError {
+export function invalidFieldError(field: string, value: unknown, expected: string): CronosError {
   return refusal(
     { field, value, expected },
     value === undefined ? "" : ` ${abbreviateValue(value)}`,
   );
 }
 
-/** Works like invalidField(), but also prints the value when it is undefined. */
-export function invalidArgument(field: string, value: unknown, expected: string): CronosError {
+/** Works like invalidFieldError(), but also prints the value when it is undefined. */
+export function invalidArgumentError(field: string, value: unknown, expected: string): CronosError {
   return refusal({ field, value, expected }, ` ${abbreviateValue(value)}`);
 }
 

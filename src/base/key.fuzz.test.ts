@@ -11,10 +11,10 @@ import {
   keyFromBytes,
   encodeKeyText,
   keyToBytes,
-  keyU16,
-  keyU32,
-  keyU48,
-  keyU48Max,
+  encodeKeyU16,
+  encodeKeyU32,
+  encodeKeyU48,
+  KEY_U48_MAX,
   readKeyBytes,
   readKeyText,
   readKeyU16,
@@ -31,9 +31,9 @@ interface IntegerPart {
 }
 
 const integerParts: readonly IntegerPart[] = [
-  { name: "keyU16", max: 0xffff, write: keyU16, read: readKeyU16 },
-  { name: "keyU32", max: 0xffffffff, write: keyU32, read: readKeyU32 },
-  { name: "keyU48", max: keyU48Max, write: keyU48, read: readKeyU48 },
+  { name: "keyU16", max: 0xffff, write: encodeKeyU16, read: readKeyU16 },
+  { name: "keyU32", max: 0xffffffff, write: encodeKeyU32, read: readKeyU32 },
+  { name: "keyU48", max: KEY_U48_MAX, write: encodeKeyU48, read: readKeyU48 },
 ];
 
 /** Generates bytes with a bias toward the escape and terminator bytes of the key encoding. */

@@ -8,11 +8,11 @@ import {
   keyFromBytes,
   encodeKeyText,
   keyToBytes,
-  keyU16,
-  keyU32,
-  keyU48,
-  keyU48Max,
-  keyU8,
+  encodeKeyU16,
+  encodeKeyU32,
+  encodeKeyU48,
+  KEY_U48_MAX,
+  encodeKeyU8,
   readKeyBytes,
   readKeyText,
   readKeyU16,
@@ -24,16 +24,16 @@ import type { Key } from "./key.ts";
 const hex = (key: Key): string => keyToBytes(key).toString("hex");
 
 const encodings: readonly (readonly [name: string, key: Key, bytes: string])[] = [
-  ["keyU8 0", keyU8(0), "00"],
-  ["keyU8 255", keyU8(255), "ff"],
-  ["keyU16 258", keyU16(258), "0102"],
-  ["keyU16 largest", keyU16(0xffff), "ffff"],
-  ["keyU32 1", keyU32(1), "00000001"],
-  ["keyU32 largest", keyU32(0xffffffff), "ffffffff"],
-  ["keyU48 0", keyU48(0), "000000000000"],
-  ["keyU48 2^32", keyU48(2 ** 32), "000100000000"],
-  ["keyU48 a time in ms", keyU48(1_700_000_000_000), "018bcfe56800"],
-  ["keyU48 largest", keyU48(keyU48Max), "ffffffffffff"],
+  ["keyU8 0", encodeKeyU8(0), "00"],
+  ["keyU8 255", encodeKeyU8(255), "ff"],
+  ["keyU16 258", encodeKeyU16(258), "0102"],
+  ["keyU16 largest", encodeKeyU16(0xffff), "ffff"],
+  ["keyU32 1", encodeKeyU32(1), "00000001"],
+  ["keyU32 largest", encodeKeyU32(0xffffffff), "ffffffff"],
+  ["keyU48 0", encodeKeyU48(0), "000000000000"],
+  ["keyU48 2^32", encodeKeyU48(2 ** 32), "000100000000"],
+  ["keyU48 a time in ms", encodeKeyU48(1_700_000_000_000), "018bcfe56800"],
+  ["keyU48 largest", encodeKeyU48(KEY_U48_MAX), "ffffffffffff"],
   ["encodeKeyText empty", encodeKeyText(""), "0001"],
   ["encodeKeyText a", encodeKeyText("a"), "610001"],
   ["encodeKeyText umlaut", encodeKeyText("ü"), "c3bc0001"],
@@ -47,14 +47,18 @@ for (const [name, key, bytes] of encodings) {
 
 test("readKey…() decode the part at a position and return where the next part starts", () => {
   const key =
-    keyU8(7) + encodeKeyText("tópic") + keyU16(300) + encodeKeyBytes("\x00\xff") + keyU48(2 ** 40);
+    encodeKeyU8(7) +
+    encodeKeyText("tópic") +
+    encodeKeyU16(300) +
+    encodeKeyBytes("\x00\xff") +
+    encodeKeyU48(2 ** 40);
   const topic = readKeyText(key, 1);
   assert.equal(topic.text, "tópic");
   assert.equal(readKeyU16(key, topic.next), 300);
   const bytes = readKeyBytes(key, topic.next + 2);
   assert.equal(bytes.bytes, "\x00\xff");
   assert.equal(readKeyU48(key, bytes.next), 2 ** 40);
-  assert.equal(readKeyU32(keyU32(0x80000000), 0), 0x80000000);
+  assert.equal(readKeyU32(encodeKeyU32(0x80000000), 0), 0x80000000);
 });
 
 for (const key of ["", "abc", "abc\x00", "abc\x00\xff"]) {

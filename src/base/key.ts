@@ -17,17 +17,17 @@ const byteChars: readonly string[] = Array.from({ length: 256 }, (_, byte) => {
 });
 
 /** Encodes an integer as one byte. */
-export function keyU8(value: number): Key {
+export function encodeKeyU8(value: number): Key {
   return byteChars[value] as string;
 }
 
 /** Encodes an integer as two big-endian bytes. */
-export function keyU16(value: number): Key {
+export function encodeKeyU16(value: number): Key {
   return String.fromCharCode(value >>> 8, value & 0xff);
 }
 
 /** Encodes an integer as four big-endian bytes. */
-export function keyU32(value: number): Key {
+export function encodeKeyU32(value: number): Key {
   return String.fromCharCode(
     value >>> 24,
     (value >>> 16) & 0xff,
@@ -40,7 +40,7 @@ export function keyU32(value: number): Key {
  * Encodes 0 … 2^48-1 as six big-endian bytes, enough for offsets, ids and Unix ms until the year
  * 10889.
  */
-export function keyU48(value: number): Key {
+export function encodeKeyU48(value: number): Key {
   const high = Math.floor(value / 0x100000000);
   return String.fromCharCode(
     (high >>> 8) & 0xff,
@@ -52,15 +52,15 @@ export function keyU48(value: number): Key {
   );
 }
 
-/** Largest integer keyU48 can hold. */
-export const keyU48Max = 2 ** 48 - 1;
+/** Largest integer encodeKeyU48 can hold. */
+export const KEY_U48_MAX = 2 ** 48 - 1;
 
-/** Decodes the keyU16() value at position `at`. */
+/** Decodes the encodeKeyU16() value at position `at`. */
 export function readKeyU16(key: Key, at: number): number {
   return (key.charCodeAt(at) << 8) | key.charCodeAt(at + 1);
 }
 
-/** Decodes the keyU32() value at position `at`. */
+/** Decodes the encodeKeyU32() value at position `at`. */
 export function readKeyU32(key: Key, at: number): number {
   return (
     ((key.charCodeAt(at) << 24) |
@@ -71,7 +71,7 @@ export function readKeyU32(key: Key, at: number): number {
   );
 }
 
-/** Decodes the keyU48() value at position `at`. */
+/** Decodes the encodeKeyU48() value at position `at`. */
 export function readKeyU48(key: Key, at: number): number {
   return readKeyU16(key, at) * 0x100000000 + readKeyU32(key, at + 2);
 }
@@ -129,7 +129,7 @@ export function keyAfterPrefix(prefix: Key): Key | undefined {
   let end = prefix.length;
   while (end > 0 && prefix.charCodeAt(end - 1) === 0xff) end--;
   if (end === 0) return undefined;
-  return prefix.slice(0, end - 1) + keyU8(prefix.charCodeAt(end - 1) + 1);
+  return prefix.slice(0, end - 1) + encodeKeyU8(prefix.charCodeAt(end - 1) + 1);
 }
 
 /** Converts a key to bytes for a log or file. */

@@ -16,6 +16,8 @@ export function missingFileError(
   const advice =
     "Copy the whole directory again, and check if an ignore file (.gitignore, .dockerignore) " +
     "excluded something";
-  const way = isRepairable ? ". To continue without the missing files, run `cronosdb repair`" : "";
-  return new CronosError("CORRUPTION", `${state}. ${advice}${way}`, { details: { file } });
+  const repairHint = isRepairable
+    ? ". To continue without the missing files, run `cronosdb repair`"
+    : "";
+  return new CronosError("CORRUPTION", `${state}. ${advice}${repairHint}`, { details: { file } });
 }

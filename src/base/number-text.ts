@@ -1,7 +1,7 @@
 /**
  * Formats numbers that are stored as text. The result is a plain decimal, never with an exponent.
  */
-import { invalidArgument } from "./invalid-argument.ts";
+import { invalidArgumentError } from "./invalid-argument.ts";
 
 const withExponent = /^(-?)(\d)(?:\.(\d+))?e([+-]\d+)$/;
 
@@ -11,7 +11,7 @@ const withExponent = /^(-?)(\d)(?:\.(\d+))?e([+-]\d+)$/;
  */
 export function formatPlainDecimal(value: number | bigint): string {
   if (typeof value === "number" && !Number.isFinite(value)) {
-    throw invalidArgument("number", value, "a finite one");
+    throw invalidArgumentError("number", value, "a finite one");
   }
   const text = String(value);
   const [, sign, first = "", others = "", exponent] = withExponent.exec(text) ?? [];

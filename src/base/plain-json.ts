@@ -32,30 +32,34 @@ export function parseJsonBytes(bytes: Uint8Array, what: string): unknown {
 }
 
 /**
- * Parses JSON that is part of a larger text. `placeOf` describes an offset in `part` for error
- * messages.
+ * Parses JSON that is part of a larger text. `formatLocation` describes an offset in `part` for
+ * error messages.
  */
 export function parseJsonFragment(
   part: string,
   what: string,
-  placeOf: (part: string, at: number) => string,
+  formatLocation: (part: string, at: number) => string,
 ): unknown {
   try {
     return JSON.parse(part);
   } catch (cause) {
-    const fault = describeJsonError(part, placeOf);
+    const fault = describeJsonError(part, formatLocation);
     throw new CronosError("INVALID_ARGUMENT", `${what} must be JSON: ${fault}`, { cause });
   }
 }
 
-function describeJsonError(text: string, placeOf: (text: string, at: number) => string): string {
+function describeJsonError(
+  text: string,
+  formatLocation: (text: string, at: number) => string,
+): string {
   const at = findJsonErrorOffset(text);
-  if (at >= text.length) return `it ends too early, at ${placeOf(text, at)}`;
+  if (at >= text.length) return `it ends too early, at ${formatLocation(text, at)}`;
   const char = String.fromCodePoint(text.codePointAt(at) ?? 0);
-  const isBehindComma = /,\s*$/.test(text.slice(0, at).slice(-100));
-  if (isBehindComma && /[}\]]/.test(char)) return `${placeOf(text, at)} ends a list after a comma`;
+  const isAfterComma = /,\s*$/.test(text.slice(0, at).slice(-100));
+  if (isAfterComma && /[}\]]/.test(char))
+    return `${formatLocation(text, at)} ends a list after a comma`;
   const cause = lookalikes.get(char) ?? `unexpected ${JSON.stringify(char)}`;
-  return `${placeOf(text, at)} has ${cause}`;
+  return `${formatLocation(text, at)} has ${cause}`;
 }
 
 /**

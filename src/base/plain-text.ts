@@ -68,8 +68,8 @@ export function describeUtf8Error(bytes: Buffer, line = 1): string | undefined {
   const byte = bytes[Buffer.byteLength(text.slice(0, at))] ?? 0;
   const shown = windows1252[byte - 0x80] ?? String.fromCharCode(byte);
   const code = byte.toString(16).toUpperCase();
-  const place = formatLineAndColumn(text, at, line);
-  return `${place} has the byte ${code}, "${shown}" in Windows-1252; save it as UTF-8`;
+  const location = formatLineAndColumn(text, at, line);
+  return `${location} has the byte ${code}, "${shown}" in Windows-1252; save it as UTF-8`;
 }
 
 /** Formats an offset in `text` as "line 3, column 7". Both numbers start at 1. */

@@ -16,10 +16,10 @@ const v = new Int32Array(8);
 export function writeSipHash(
   key: Buffer,
   bytes: Buffer,
-  place: { readonly start: number; readonly end: number; readonly into: number },
+  offsets: { readonly start: number; readonly end: number; readonly into: number },
 ): void {
   assert(key.length === SIP_KEY_BYTES, "Key of SipHash must have 16 bytes");
-  const { start, end, into } = place;
+  const { start, end, into } = offsets;
   const k0 = key.readInt32LE(0);
   const k1 = key.readInt32LE(4);
   const k2 = key.readInt32LE(8);

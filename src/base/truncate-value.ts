@@ -7,27 +7,27 @@ export function truncateValue(value: unknown, chars: number): unknown {
   return truncate(value, { left: chars });
 }
 
-function truncate(value: unknown, room: { left: number }): unknown {
-  room.left--;
+function truncate(value: unknown, budget: { left: number }): unknown {
+  budget.left--;
   if (typeof value === "string") {
-    const text = value.slice(0, Math.max(0, room.left) + 1);
-    room.left -= text.length;
+    const text = value.slice(0, Math.max(0, budget.left) + 1);
+    budget.left -= text.length;
     return text;
   }
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) {
     const items: unknown[] = [];
     for (const item of value) {
-      if (room.left < 0) break;
-      items.push(truncate(item, room));
+      if (budget.left < 0) break;
+      items.push(truncate(item, budget));
     }
     return items;
   }
   const fields: [string, unknown][] = [];
   for (const name in value) {
-    if (room.left < 0) break;
-    room.left -= name.length;
-    fields.push([name, truncate((value as Record<string, unknown>)[name], room)]);
+    if (budget.left < 0) break;
+    budget.left -= name.length;
+    fields.push([name, truncate((value as Record<string, unknown>)[name], budget)]);
   }
   return Object.fromEntries(fields);
 }

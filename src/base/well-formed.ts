@@ -7,12 +7,12 @@ import { CronosError } from "./errors.ts";
 /**
  * Throws INVALID_ARGUMENT if `text` has a lone surrogate. `what` labels the value in the message.
  */
-export function checkWellFormed(what: string, text: unknown): void {
+export function checkWellFormedUnicode(what: string, text: unknown): void {
   // Ignore non-strings, which separate type checks reject.
   if (typeof text !== "string" || text.isWellFormed()) return;
-  const place = text.search(/\p{Surrogate}/u) + 1;
+  const position = text.search(/\p{Surrogate}/u) + 1;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `${what} must be well-formed text: it has half a surrogate pair at character ${place}`,
+    `${what} must be well-formed text: it has half a surrogate pair at character ${position}`,
   );
 }

@@ -14,21 +14,21 @@ import {
   toExactBigInt,
 } from "./arithmetic.ts";
 import type { BsonNumber } from "./arithmetic.ts";
-import { decimalOf } from "./decimal-arithmetic.ts";
-import { readDecimal, writeDecimal } from "./decimal.ts";
+import { decimalFromBigInt } from "./decimal-arithmetic.ts";
+import { unpackDecimal128, packDecimal128 } from "./decimal.ts";
 import { Decimal128, Double } from "./types.ts";
 
 const longMax = 2n ** 63n - 1n;
 const longMin = -(2n ** 63n);
 
 function decimal(value: bigint, exponent = 0): Decimal128 {
-  return writeDecimal(decimalOf(value, exponent));
+  return packDecimal128(decimalFromBigInt(value, exponent));
 }
 
 /** Formats a number with its type, so that 5, 5.0 and Decimal 5.0 look different. */
 function shown(value: BsonNumber | undefined): string {
   if (value instanceof Decimal128) {
-    const parts = readDecimal(value);
+    const parts = unpackDecimal128(value);
     if (parts.kind !== "finite") return parts.kind;
     return `${parts.isNegative ? "-" : ""}${parts.coefficient}e${parts.exponent}`;
   }
@@ -120,7 +120,7 @@ test("absolute() returns undefined for the smallest int64", () => {
 });
 
 test("toDecimal() gives a double 15 digits, and toExactBigInt() takes whole numbers of all types", () => {
-  assert.equal(shown(writeDecimal(toDecimal(2.5))), "250000000000000e-14");
+  assert.equal(shown(packDecimal128(toDecimal(2.5))), "250000000000000e-14");
   assert.equal(toExactBigInt(new Double(5)), 5n);
   assert.equal(toExactBigInt(decimal(-50n, -1)), -5n);
   assert.equal(toExactBigInt(decimal(55n, -1)), undefined);

@@ -11,7 +11,7 @@ import { INT64_MIN, isInt64 } from "../base/bigints.ts";
 import {
   addDecimals,
   decimalNaN,
-  decimalOf,
+  decimalFromBigInt,
   divideDecimals,
   padToFullPrecision,
   infiniteDecimal,
@@ -21,7 +21,7 @@ import {
   remainderOfDecimals,
 } from "./decimal-arithmetic.ts";
 import type { RoundingMode } from "./decimal-arithmetic.ts";
-import { decimalToDouble, readDecimal, writeDecimal } from "./decimal.ts";
+import { decimalToDouble, unpackDecimal128, packDecimal128 } from "./decimal.ts";
 import type { Decimal } from "./decimal.ts";
 import { Decimal128, Double, toBsonDouble, isInt32 } from "./types.ts";
 
@@ -52,7 +52,7 @@ export function toExactBigInt(value: BsonNumber): bigint | undefined {
     const double = toDouble(value);
     return Number.isInteger(double) ? BigInt(double) : undefined;
   }
-  const decimal = readDecimal(value);
+  const decimal = unpackDecimal128(value);
   if (decimal.kind !== "finite") return undefined;
   const { isNegative, coefficient, exponent } = decimal;
   if (coefficient === 0n) return 0n;
@@ -66,8 +66,8 @@ export function toExactBigInt(value: BsonNumber): bigint | undefined {
  * Converts a number to a decimal. By default a double keeps 15 significant digits, as in MongoDB.
  */
 export function toDecimal(value: BsonNumber, digits: 15 | 34 = 15): Decimal {
-  if (value instanceof Decimal128) return readDecimal(value);
-  if (isInteger(value)) return decimalOf(BigInt(value));
+  if (value instanceof Decimal128) return unpackDecimal128(value);
+  if (isInteger(value)) return decimalFromBigInt(BigInt(value));
   const double = toDouble(value);
   if (Number.isNaN(double)) return decimalNaN;
   if (!Number.isFinite(double)) return infiniteDecimal(double < 0);
@@ -76,12 +76,12 @@ export function toDecimal(value: BsonNumber, digits: 15 | 34 = 15): Decimal {
   }
   // Take the digits from toExponential(), which is exact for any number of digits.
   const [text = "", power = ""] = double.toExponential(digits - 1).split("e");
-  return decimalOf(BigInt(text.replace(".", "")), Number(power) - digits + 1);
+  return decimalFromBigInt(BigInt(text.replace(".", "")), Number(power) - digits + 1);
 }
 
 export function isNaNNumber(value: BsonNumber): boolean {
   if (typeof value === "number") return Number.isNaN(value);
-  return value instanceof Decimal128 && readDecimal(value).kind === "nan";
+  return value instanceof Decimal128 && unpackDecimal128(value).kind === "nan";
 }
 
 /**
@@ -117,7 +117,7 @@ function calculate(
   b: BsonNumber,
 ): BsonNumber | undefined {
   if (a instanceof Decimal128 || b instanceof Decimal128) {
-    return writeDecimal(decimal(toDecimal(a), toDecimal(b)));
+    return packDecimal128(decimal(toDecimal(a), toDecimal(b)));
   }
   if (!isInteger(a) || !isInteger(b)) return toBsonDouble(double(toDouble(a), toDouble(b)));
   if (typeof a === "number" && typeof b === "number") {
@@ -128,7 +128,7 @@ function calculate(
   return isInt64(long) ? long : undefined;
 }
 
-function calculateWidely(operation: Operation, a: BsonNumber, b: BsonNumber): BsonNumber {
+function calculateWithWidening(operation: Operation, a: BsonNumber, b: BsonNumber): BsonNumber {
   const result = calculate(operation, a, b);
   return result ?? toBsonDouble(operation.double(toDouble(a), toDouble(b)));
 }
@@ -144,15 +144,15 @@ export function multiplyUnlessOverflow(a: BsonNumber, b: BsonNumber): BsonNumber
 }
 
 export function add(a: BsonNumber, b: BsonNumber): BsonNumber {
-  return calculateWidely(addition, a, b);
+  return calculateWithWidening(addition, a, b);
 }
 
 export function subtract(a: BsonNumber, b: BsonNumber): BsonNumber {
-  return calculateWidely(subtraction, a, b);
+  return calculateWithWidening(subtraction, a, b);
 }
 
 export function multiply(a: BsonNumber, b: BsonNumber): BsonNumber {
-  return calculateWidely(multiplication, a, b);
+  return calculateWithWidening(multiplication, a, b);
 }
 
 /**
@@ -161,7 +161,7 @@ export function multiply(a: BsonNumber, b: BsonNumber): BsonNumber {
  */
 export function divide(a: BsonNumber, b: BsonNumber): BsonNumber {
   if (a instanceof Decimal128 || b instanceof Decimal128) {
-    return writeDecimal(divideDecimals(toDecimal(a), toDecimal(b)));
+    return packDecimal128(divideDecimals(toDecimal(a), toDecimal(b)));
   }
   return toBsonDouble(toDouble(a) / toDouble(b));
 }
@@ -169,7 +169,7 @@ export function divide(a: BsonNumber, b: BsonNumber): BsonNumber {
 /** Returns the remainder, which has the sign of `a`. The caller must reject b = 0. */
 export function modulo(a: BsonNumber, b: BsonNumber): BsonNumber {
   if (a instanceof Decimal128 || b instanceof Decimal128) {
-    return writeDecimal(remainderOfDecimals(toDecimal(a), toDecimal(b)));
+    return packDecimal128(remainderOfDecimals(toDecimal(a), toDecimal(b)));
   }
   if (!isInteger(a) || !isInteger(b)) return toBsonDouble(toDouble(a) % toDouble(b));
   if (typeof a === "number" && typeof b === "number") return (a % b) + 0;
@@ -178,15 +178,15 @@ export function modulo(a: BsonNumber, b: BsonNumber): BsonNumber {
 
 export function isZero(value: BsonNumber): boolean {
   if (!(value instanceof Decimal128)) return toDouble(value) === 0;
-  const decimal = readDecimal(value);
+  const decimal = unpackDecimal128(value);
   return decimal.kind === "finite" && decimal.coefficient === 0n;
 }
 
 /** Returns the absolute value, or undefined for the smallest int64, whose negation overflows. */
 export function absolute(value: BsonNumber): BsonNumber | undefined {
   if (value instanceof Decimal128) {
-    const decimal = readDecimal(value);
-    return decimal.kind === "nan" ? value : writeDecimal({ ...decimal, isNegative: false });
+    const decimal = unpackDecimal128(value);
+    return decimal.kind === "nan" ? value : packDecimal128({ ...decimal, isNegative: false });
   }
   if (!isInteger(value)) return toBsonDouble(Math.abs(toDouble(value)));
   if (typeof value === "bigint") {
@@ -205,14 +205,14 @@ export function round(value: BsonNumber, mode: RoundingMode, places = 0): BsonNu
   if (isInteger(value)) {
     if (places >= 0) return value;
     const rounded = quantizeDecimal(toDecimal(value), -places, mode);
-    const whole = toExactBigInt(writeDecimal(rounded)) ?? 0n;
+    const whole = toExactBigInt(packDecimal128(rounded)) ?? 0n;
     if (!isInt64(whole)) return undefined;
     return typeof value === "bigint" ? whole : narrowestInteger(whole);
   }
   if (value instanceof Decimal128) {
-    const decimal = readDecimal(value);
+    const decimal = unpackDecimal128(value);
     const rounded = quantizeDecimal(decimal, -places, mode);
-    return writeDecimal(rounded.kind === "nan" ? padToFullPrecision(decimal) : rounded);
+    return packDecimal128(rounded.kind === "nan" ? padToFullPrecision(decimal) : rounded);
   }
   const double = toDouble(value);
   const isWhole = Number.isInteger(double) && places >= 0;
@@ -223,7 +223,7 @@ export function round(value: BsonNumber, mode: RoundingMode, places = 0): BsonNu
   // NaN means that the rounding position lies beyond the 34th significant digit, so return the
   // value unchanged.
   if (decimal.kind === "nan") return value;
-  return toBsonDouble(decimalToDouble(writeDecimal(decimal)));
+  return toBsonDouble(decimalToDouble(packDecimal128(decimal)));
 }
 
 const PLACES_QUICK_MAX = 15;

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonValues } from "../../test/support/bson-values.ts";
-import { compareRaw } from "./compare-raw.ts";
+import { compareRawToValue } from "./compare-raw.ts";
 import { compareUtf8, compareValues } from "./compare.ts";
 import { encodeValue } from "./write.ts";
 
-test("compareRaw() has the order of compareValues()", () => {
+test("compareRawToValue() has the order of compareValues()", () => {
   fc.assert(
     fc.property(bsonValues(), bsonValues(), (a, b) => {
       const documents = [
@@ -21,7 +21,7 @@ test("compareRaw() has the order of compareValues()", () => {
       for (const x of all) {
         const raw = encodeValue(x);
         for (const y of all) {
-          assert.ok(Math.sign(compareRaw(raw, y)) === Math.sign(compareValues(x, y)));
+          assert.ok(Math.sign(compareRawToValue(raw, y)) === Math.sign(compareValues(x, y)));
         }
       }
     }),

@@ -2,10 +2,10 @@
  * Compares a value in BSON with a decoded one. Arrays and documents are not decoded, and the first
  * difference ends the comparison, so a small operand is cheap however large the stored value is.
  */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import { compareUtf8, compareValues, comparatorForNestedValues } from "./compare.ts";
 import type { StringComparator } from "./compare.ts";
-import { typeClassOf } from "./ordered-key.ts";
+import { typeSortRankOf } from "./ordered-key.ts";
 import { ElementCursor, readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
 import { bsonTypes, bsonTypeOf } from "./types.ts";
@@ -18,7 +18,7 @@ const SHORT_TEXT = 64;
  * Compares like compareValues(), except that every occurrence of a duplicate field name is
  * compared.
  */
-export function compareRaw(
+export function compareRawToValue(
   raw: RawValue,
   value: BsonValue,
   compareText?: StringComparator,
@@ -28,7 +28,7 @@ export function compareRaw(
 
 function compareClasses({ type }: RawValue, value: BsonValue): number {
   const other = bsonTypeOf(value);
-  return type === other ? 0 : typeClassOf(type) - typeClassOf(other);
+  return type === other ? 0 : typeSortRankOf(type) - typeSortRankOf(other);
 }
 
 function compareInClass(raw: RawValue, value: BsonValue, compareText?: StringComparator): number {
@@ -46,9 +46,9 @@ function compareInClass(raw: RawValue, value: BsonValue, compareText?: StringCom
 function compareElements(raw: RawValue, array: BsonArray, compareText?: StringComparator): number {
   const elements = new ElementCursor(raw.bytes, raw.at);
   for (let at = 0; at < array.length; at++) {
-    countWork(1);
+    countCpuWork(1);
     if (!elements.next()) return -1;
-    const order = compareRaw(elements, array[at] as BsonValue, compareText);
+    const order = compareRawToValue(elements, array[at] as BsonValue, compareText);
     if (order !== 0) return order;
   }
   return Number(elements.next());
@@ -61,7 +61,7 @@ function compareFields(
 ): number {
   const elements = new ElementCursor(raw.bytes, raw.at);
   for (const [name, value] of document) {
-    countWork(1);
+    countCpuWork(1);
     if (!elements.next()) return -1;
     const order =
       compareClasses(elements, value) ||

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { areEqual, compareUtf8, compareValues, isDocumentOrArray } from "./compare.ts";
 import { parseDecimal } from "./decimal-text.ts";
-import { orderedKey } from "./ordered-key.ts";
+import { encodeOrderedKey } from "./ordered-key.ts";
 import {
   Binary,
   BsonDate,
@@ -62,14 +62,14 @@ const inOrder: readonly (readonly BsonValue[])[] = [
   [maxKey],
 ];
 
-test("compareValues() and orderedKey() both follow MongoDB's sort order", () => {
+test("compareValues() and encodeOrderedKey() both follow MongoDB's sort order", () => {
   const all = inOrder.flatMap((line, at) => line.map((value) => ({ value, at })));
   for (const a of all) {
     for (const b of all) {
       const shown = `${a.at} ${b.at}`;
       assert.equal(Math.sign(compareValues(a.value, b.value)), Math.sign(a.at - b.at), shown);
-      const x = orderedKey(a.value);
-      const y = orderedKey(b.value);
+      const x = encodeOrderedKey(a.value);
+      const y = encodeOrderedKey(b.value);
       assert.equal(Number(x > y) - Number(x < y), Math.sign(a.at - b.at), shown);
     }
   }

@@ -3,8 +3,8 @@
  * ordered-key.ts, except that strings may be compared with a collation.
  */
 import { compareKeys } from "../base/key.ts";
-import { countWorkForBytes, countWork, workMeter } from "../base/work-meter.ts";
-import { typeClassOf, orderedKey, typeClasses } from "./ordered-key.ts";
+import { countCpuWorkForBytes, countCpuWork, cpuWorkMeter } from "../base/work-meter.ts";
+import { typeSortRankOf, encodeOrderedKey, typeSortRanks } from "./ordered-key.ts";
 import { BsonSymbol, Decimal128, Double, isArray, isDocument, bsonTypeOf } from "./types.ts";
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
 
@@ -43,27 +43,29 @@ export function compareValues(
   return compareAny(a ?? null, b ?? null, compareText);
 }
 
-/** The number of `workMeter` units after which compareWithinBudget() gives up. */
+/** The number of `cpuWorkMeter` units after which compareValuesIfCheap() gives up. */
 const SHORT_WORK = 8_192;
-/** Comparisons of arrays and documents give up and return NaN once `workMeter` exceeds `stopAt`. */
+/**
+ * Comparisons of arrays and documents give up and return NaN once `cpuWorkMeter` exceeds `stopAt`.
+ */
 const limit = { stopAt: Number.POSITIVE_INFINITY };
 
 /**
  * Compares like compareValues(), but returns undefined if that would be slow because of a long
  * common prefix or long collated strings.
  */
-export function compareWithinBudget(
+export function compareValuesIfCheap(
   a: BsonValue,
   b: BsonValue,
   compareText?: StringComparator,
 ): number | undefined {
   const isPlainText = typeof a === "string" && compareText === undefined;
   if (typeof a === "number" || isPlainText) return compareValues(a, b);
-  limit.stopAt = workMeter.done + SHORT_WORK;
+  limit.stopAt = cpuWorkMeter.done + SHORT_WORK;
   try {
     const order = compareValues(a, b, compareText?.unlessLong ?? compareText);
     if (!Number.isNaN(order)) return order;
-    return isDocumentOrArray(a) || typeClassOf(bsonTypeOf(a)) === typeClasses.string
+    return isDocumentOrArray(a) || typeSortRankOf(bsonTypeOf(a)) === typeSortRanks.string
       ? undefined
       : order;
   } finally {
@@ -85,24 +87,24 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: StringComparator): 
   if (isDocument(a) && isDocument(b))
     return compareDocuments(a, b, comparatorForNestedValues(compareText));
   if (isArray(a) && isArray(b)) return compareArrays(a, b, comparatorForNestedValues(compareText));
-  const classOfA = typeClassOf(bsonTypeOf(a));
-  const order = classOfA - typeClassOf(bsonTypeOf(b));
+  const classOfA = typeSortRankOf(bsonTypeOf(a));
+  const order = classOfA - typeSortRankOf(bsonTypeOf(b));
   if (order !== 0) return order;
   switch (classOfA) {
-    case typeClasses.number: {
+    case typeSortRanks.number: {
       const x = plainNumber(a);
       const y = plainNumber(b);
       return x === undefined || y === undefined ? compareDecimals(a, b) : compareNumbers(x, y);
     }
-    case typeClasses.string:
+    case typeSortRanks.string:
       return compareText(stringOrSymbolText(a), stringOrSymbolText(b));
-    case typeClasses.date:
+    case typeSortRanks.date:
       return (a as BsonDate).ms - (b as BsonDate).ms;
-    case typeClasses.objectId:
+    case typeSortRanks.objectId:
       return compareKeys((a as ObjectId).hex, (b as ObjectId).hex);
-    case typeClasses.boolean:
+    case typeSortRanks.boolean:
       return Number(a) - Number(b);
-    case typeClasses.binary:
+    case typeSortRanks.binary:
       return compareBinary(a as Binary, b as Binary);
     default:
       return compareByKeys(a, b);
@@ -115,7 +117,7 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: StringComparator): 
  */
 export function compareUtf8(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
-  countWork(length >> 5);
+  countCpuWork(length >> 5);
   for (let at = length > BLOCK_LENGTH ? equalBlocksEnd(a, b, length) : 0; at < length; at++) {
     const x = a.charCodeAt(at);
     const y = b.charCodeAt(at);
@@ -164,7 +166,7 @@ function compareDecimals(a: BsonValue, b: BsonValue): number {
 }
 
 function compareByKeys(a: BsonValue, b: BsonValue): number {
-  return compareKeys(orderedKey(a), orderedKey(b));
+  return compareKeys(encodeOrderedKey(a), encodeOrderedKey(b));
 }
 
 /** Returns the text of a string or BSON symbol. */
@@ -173,7 +175,7 @@ export function stringOrSymbolText(value: BsonValue): string {
 }
 
 function compareBinary(a: Binary, b: Binary): number {
-  countWorkForBytes(Math.min(a.bytes.length, b.bytes.length));
+  countCpuWorkForBytes(Math.min(a.bytes.length, b.bytes.length));
   return a.bytes.length - b.bytes.length || a.subtype - b.subtype || a.bytes.compare(b.bytes);
 }
 
@@ -183,7 +185,7 @@ function compareBinary(a: Binary, b: Binary): number {
 function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: StringComparator): number {
   const others = b.entries();
   for (const field of a) {
-    if (++workMeter.done > limit.stopAt) return Number.NaN;
+    if (++cpuWorkMeter.done > limit.stopAt) return Number.NaN;
     const other = others.next().value;
     if (other === undefined) return 1;
     if (field[0] !== other[0]) return compareFieldTypeAndName(field, other);
@@ -200,13 +202,15 @@ type Field = readonly [name: string, value: BsonValue];
  */
 export function compareFieldTypeAndName(a: Field, b: Field): number {
   if (a[0] === b[0]) return 0;
-  return typeClassOf(bsonTypeOf(a[1])) - typeClassOf(bsonTypeOf(b[1])) || compareUtf8(a[0], b[0]);
+  return (
+    typeSortRankOf(bsonTypeOf(a[1])) - typeSortRankOf(bsonTypeOf(b[1])) || compareUtf8(a[0], b[0])
+  );
 }
 
 function compareArrays(a: BsonArray, b: BsonArray, compareText: StringComparator): number {
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at++) {
-    if (++workMeter.done > limit.stopAt) return Number.NaN;
+    if (++cpuWorkMeter.done > limit.stopAt) return Number.NaN;
     const order = compareValues(a[at], b[at], compareText);
     if (order !== 0) return order;
   }

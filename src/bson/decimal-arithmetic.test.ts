@@ -2,20 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   addDecimals,
-  decimalOf,
+  decimalFromBigInt,
   divideDecimals,
   multiplyDecimals,
   quantizeDecimal,
   remainderOfDecimals,
 } from "./decimal-arithmetic.ts";
 import { parseDecimal, printDecimal } from "./decimal-text.ts";
-import { readDecimal, writeDecimal } from "./decimal.ts";
+import { unpackDecimal128, packDecimal128 } from "./decimal.ts";
 import type { Decimal } from "./decimal.ts";
 
 function decimal(text: string): Decimal {
   const value = parseDecimal(text);
   assert.ok(value, text);
-  return readDecimal(value);
+  return unpackDecimal128(value);
 }
 
 test("results keep the exponent of their operands, or have 34 digits", () => {
@@ -40,17 +40,17 @@ test("results keep the exponent of their operands, or have 34 digits", () => {
     [remainderOfDecimals, "7", "0", "NaN"],
   ] as const;
   for (const [operation, a, b, expected] of cases) {
-    assert.equal(printDecimal(writeDecimal(operation(decimal(a), decimal(b)))), expected);
+    assert.equal(printDecimal(packDecimal128(operation(decimal(a), decimal(b)))), expected);
   }
 });
 
 test("quantizeDecimal() supports four rounding modes", () => {
   const rounded = (text: string) => {
     return (["even", "cut", "floor", "ceil"] as const).map((mode) => {
-      return printDecimal(writeDecimal(quantizeDecimal(decimal(text), 0, mode)));
+      return printDecimal(packDecimal128(quantizeDecimal(decimal(text), 0, mode)));
     });
   };
   assert.deepEqual(rounded("2.5"), ["2", "2", "2", "3"]);
   assert.deepEqual(rounded("-3.5"), ["-4", "-3", "-4", "-3"]);
-  assert.equal(quantizeDecimal(decimalOf(1n, 6000), 0, "even").kind, "nan");
+  assert.equal(quantizeDecimal(decimalFromBigInt(1n, 6000), 0, "even").kind, "nan");
 });

@@ -14,15 +14,15 @@ export function infiniteDecimal(isNegative: boolean): Decimal {
 }
 
 /** Returns value * 10^exponent, rounded to fit a decimal128. */
-export function decimalOf(value: bigint, exponent = 0): Decimal {
+export function decimalFromBigInt(value: bigint, exponent = 0): Decimal {
   const isNegative = value < 0n;
-  return roundedDecimal({ isNegative, coefficient: isNegative ? -value : value, exponent });
+  return roundToDecimal128({ isNegative, coefficient: isNegative ? -value : value, exponent });
 }
 
 type Parts = Omit<FiniteDecimal, "kind">;
 
 /** Rounds half to even to the nearest decimal128. A number that is too large becomes infinite. */
-export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): Decimal {
+export function roundToDecimal128({ isNegative, coefficient, exponent }: Parts): Decimal {
   const digits = countDigits(coefficient);
   const extra = Math.max(digits - DECIMAL_DIGITS_MAX, DECIMAL128_EXPONENT_MIN - exponent, 0);
   let rounded = coefficient;
@@ -96,9 +96,9 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
 }
 
 function sumOf(value: bigint, exponent: number, parts: readonly FiniteDecimal[]): Decimal {
-  if (value !== 0n) return decimalOf(value, exponent);
+  if (value !== 0n) return decimalFromBigInt(value, exponent);
   const isNegative = parts.every((part) => part.isNegative);
-  return roundedDecimal({ isNegative, coefficient: 0n, exponent });
+  return roundToDecimal128({ isNegative, coefficient: 0n, exponent });
 }
 
 export function signedCoefficient({ isNegative, coefficient }: FiniteDecimal): bigint {
@@ -116,7 +116,7 @@ export function multiplyDecimals(a: Decimal, b: Decimal): Decimal {
     return isZeroDecimal(a) || isZeroDecimal(b) ? decimalNaN : infiniteDecimal(isNegative);
   }
   const coefficient = a.coefficient * b.coefficient;
-  return roundedDecimal({ isNegative, coefficient, exponent: a.exponent + b.exponent });
+  return roundToDecimal128({ isNegative, coefficient, exponent: a.exponent + b.exponent });
 }
 
 export function divideDecimals(a: Decimal, b: Decimal): Decimal {
@@ -126,13 +126,14 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
     return b.kind === "infinity" ? decimalNaN : infiniteDecimal(isNegative);
   }
   if (b.kind === "infinity") {
-    return roundedDecimal({ isNegative, coefficient: 0n, exponent: DECIMAL128_EXPONENT_MIN });
+    return roundToDecimal128({ isNegative, coefficient: 0n, exponent: DECIMAL128_EXPONENT_MIN });
   }
   if (b.coefficient === 0n) {
     return a.coefficient === 0n ? decimalNaN : infiniteDecimal(isNegative);
   }
   const best = a.exponent - b.exponent;
-  if (a.coefficient === 0n) return roundedDecimal({ isNegative, coefficient: 0n, exponent: best });
+  if (a.coefficient === 0n)
+    return roundToDecimal128({ isNegative, coefficient: 0n, exponent: best });
   const longer = countDigits(b.coefficient) - countDigits(a.coefficient);
   const shift = Math.max(0, DECIMAL_DIGITS_MAX + 2 + longer);
   const dividend = a.coefficient * 10n ** BigInt(shift);
@@ -141,13 +142,13 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
   if (coefficient * b.coefficient !== dividend) {
     // Append a sticky digit for the remainder, so that an inexact quotient is not rounded as a tie.
     coefficient = 10n * coefficient + 1n;
-    return roundedDecimal({ isNegative, coefficient, exponent: exponent - 1 });
+    return roundToDecimal128({ isNegative, coefficient, exponent: exponent - 1 });
   }
   while (exponent < best && coefficient % 10n === 0n) {
     coefficient /= 10n;
     exponent++;
   }
-  return roundedDecimal({ isNegative, coefficient, exponent });
+  return roundToDecimal128({ isNegative, coefficient, exponent });
 }
 
 /** Returns the remainder of a truncating division, which has the sign of `a`. */
@@ -157,7 +158,7 @@ export function remainderOfDecimals(a: Decimal, b: Decimal): Decimal {
   const exponent = Math.min(a.exponent, b.exponent);
   const dividend = a.coefficient * 10n ** BigInt(a.exponent - exponent);
   const coefficient = dividend % (b.coefficient * 10n ** BigInt(b.exponent - exponent));
-  return roundedDecimal({ isNegative: a.isNegative, coefficient, exponent });
+  return roundToDecimal128({ isNegative: a.isNegative, coefficient, exponent });
 }
 
 export type RoundingMode = "even" | "cut" | "floor" | "ceil";
@@ -193,14 +194,18 @@ export function decimalSquareRoot(value: Decimal): Decimal {
   let root = integerSquareRoot(square);
   let power = (exponent - shift) / 2;
   if (root * root !== square) {
-    return roundedDecimal({ isNegative: false, coefficient: 10n * root + 1n, exponent: power - 1 });
+    return roundToDecimal128({
+      isNegative: false,
+      coefficient: 10n * root + 1n,
+      exponent: power - 1,
+    });
   }
   const best = Math.floor(exponent / 2);
   while (power < best && root % 10n === 0n) {
     root /= 10n;
     power++;
   }
-  return roundedDecimal({ isNegative: false, coefficient: root, exponent: power });
+  return roundToDecimal128({ isNegative: false, coefficient: root, exponent: power });
 }
 
 /** Returns the integer square root, rounded down, using Newton's method. */

@@ -3,8 +3,8 @@
  * "1.20" and "1.2" are equal but print differently. Large and small numbers use scientific
  * notation, such as "1.2E+10".
  */
-import { roundedDecimal } from "./decimal-arithmetic.ts";
-import { DECIMAL_DIGITS_MAX, readDecimal, writeDecimal } from "./decimal.ts";
+import { roundToDecimal128 } from "./decimal-arithmetic.ts";
+import { DECIMAL_DIGITS_MAX, unpackDecimal128, packDecimal128 } from "./decimal.ts";
 import type { Decimal128 } from "./types.ts";
 
 /** Numbers smaller than 0.000001 are printed in scientific notation. */
@@ -21,17 +21,19 @@ const nanPattern = /^[+-]?nan$/i;
 export function parseDecimal(text: string): Decimal128 | undefined {
   const match = finiteDecimalPattern.exec(text);
   if (match === null) {
-    if (nanPattern.test(text)) return writeDecimal({ kind: "nan" });
+    if (nanPattern.test(text)) return packDecimal128({ kind: "nan" });
     const infinity = infinityPattern.exec(text);
     if (infinity === null) return undefined;
-    return writeDecimal({ kind: "infinity", isNegative: infinity[1] === "-" });
+    return packDecimal128({ kind: "infinity", isNegative: infinity[1] === "-" });
   }
   const [, sign, whole = "", fraction = "", power = "0"] = match;
   if (whole === "" && fraction === "") return undefined;
   const digits = (whole + fraction).replace(/^0+(?=\d)/, "");
   const bounded = Math.max(-EXPONENT_BOUND, Math.min(EXPONENT_BOUND, Number(power)));
   const exponent = bounded - fraction.length;
-  return writeDecimal(roundedDecimal({ ...shortened(digits, exponent), isNegative: sign === "-" }));
+  return packDecimal128(
+    roundToDecimal128({ ...shortened(digits, exponent), isNegative: sign === "-" }),
+  );
 }
 
 /**
@@ -51,7 +53,7 @@ function shortened(
 
 /** Formats a decimal so that parseDecimal() reads it back exactly. */
 export function printDecimal(value: Decimal128): string {
-  const decimal = readDecimal(value);
+  const decimal = unpackDecimal128(value);
   if (decimal.kind === "nan") return "NaN";
   const sign = decimal.isNegative ? "-" : "";
   if (decimal.kind === "infinity") return `${sign}Infinity`;

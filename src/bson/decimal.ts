@@ -7,11 +7,11 @@
  *
  * Bits 126–122 are 11110 for infinity and 11111 for NaN.
  */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import { Decimal128 } from "./types.ts";
 
 /**
- * The `workMeter` units counted for each decode or encode, since a decimal operation takes
+ * The `cpuWorkMeter` units counted for each decode or encode, since a decimal operation takes
  * microseconds.
  */
 const DECIMAL_WORK = 100;
@@ -38,8 +38,8 @@ export type Decimal =
   | { readonly kind: "nan" };
 
 /** Decodes a Decimal128 into its sign, coefficient and exponent. */
-export function readDecimal({ bytes }: Decimal128): Decimal {
-  countWork(DECIMAL_WORK);
+export function unpackDecimal128({ bytes }: Decimal128): Decimal {
+  countCpuWork(DECIMAL_WORK);
   const bits = (bytes.readBigUInt64LE(8) << 64n) | bytes.readBigUInt64LE(0);
   const isNegative = bits >> 127n === 1n;
   const combination = Number((bits >> 122n) & 0x1fn);
@@ -55,9 +55,9 @@ export function readDecimal({ bytes }: Decimal128): Decimal {
   return { kind: "finite", isNegative, coefficient, exponent };
 }
 
-/** Encodes a decimal. Its coefficient and exponent must be in range: see roundedDecimal(). */
-export function writeDecimal(decimal: Decimal): Decimal128 {
-  countWork(DECIMAL_WORK);
+/** Encodes a decimal. Its coefficient and exponent must be in range: see roundToDecimal128(). */
+export function packDecimal128(decimal: Decimal): Decimal128 {
+  countCpuWork(DECIMAL_WORK);
   const bytes = Buffer.allocUnsafe(16);
   let bits: bigint;
   if (decimal.kind === "nan") bits = 0b11111n << 122n;
@@ -71,7 +71,7 @@ export function writeDecimal(decimal: Decimal): Decimal128 {
 
 /** Converts a decimal to the nearest double. */
 export function decimalToDouble(value: Decimal128): number {
-  const decimal = readDecimal(value);
+  const decimal = unpackDecimal128(value);
   if (decimal.kind === "nan") return Number.NaN;
   const sign = decimal.isNegative ? -1 : 1;
   if (decimal.kind === "infinity") return sign * Number.POSITIVE_INFINITY;

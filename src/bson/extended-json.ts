@@ -14,7 +14,7 @@ import { printDecimal } from "./decimal-text.ts";
 import { JsonParser } from "./json-parser.ts";
 import { ElementCursor, int32At, readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
-import { readTypeWrapper } from "./typed-json.ts";
+import { readExtendedJsonType } from "./typed-json.ts";
 import {
   Binary,
   BsonRegex,
@@ -29,7 +29,7 @@ import {
 import type { BsonDocument, BsonValue, BsonSingleton } from "./types.ts";
 import { encodeDocument, encodeValue } from "./write.ts";
 
-export interface ParseOptions {
+export interface ExtendedJsonParseOptions {
   /** The label of the input in error messages, such as "Filter". */
   readonly what?: string;
   /** In a query {"$regex": …, "$options": …} is an operator, except in an array. */
@@ -41,16 +41,19 @@ export interface ParseOptions {
 /** Parses any value. Throws INVALID_ARGUMENT with the position and what was expected there. */
 export function parseExtendedJson(
   text: string,
-  { what = "Value", isQuery = false, line }: ParseOptions = {},
+  { what = "Value", isQuery = false, line }: ExtendedJsonParseOptions = {},
 ): BsonValue {
   const parser = new JsonParser(text, { what, line }, (object, isElement) => {
-    return readTypeWrapper(object, isQuery && !isElement);
+    return readExtendedJsonType(object, isQuery && !isElement);
   });
   return parser.parse();
 }
 
 /** Parses Extended JSON, and throws INVALID_ARGUMENT unless the value is a document. */
-export function parseExtendedDocument(text: string, options: ParseOptions = {}): BsonDocument {
+export function parseExtendedDocument(
+  text: string,
+  options: ExtendedJsonParseOptions = {},
+): BsonDocument {
   const { what = "Document" } = options;
   const value = parseExtendedJson(text, { ...options, what });
   if (isDocument(value)) return value;

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { JsonParser } from "./json-parser.ts";
-import { readTypeWrapper } from "./typed-json.ts";
+import { readExtendedJsonType } from "./typed-json.ts";
 import { Double } from "./types.ts";
 import type { BsonDocument, BsonValue } from "./types.ts";
 
 function parsed(text: string): BsonValue {
   return new JsonParser(text, { what: "Filter" }, (object) =>
-    readTypeWrapper(object, false),
+    readExtendedJsonType(object, false),
   ).parse();
 }
 

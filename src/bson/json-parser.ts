@@ -20,10 +20,10 @@ import type { BsonDocument, BsonValue } from "./types.ts";
 /**
  * Converts an object whose first name starts with "$". `isElement` is true for an array element.
  */
-export type TypeWrapperReader = (object: BsonDocument, isElement: boolean) => BsonValue;
+export type ExtendedJsonTypeReader = (object: BsonDocument, isElement: boolean) => BsonValue;
 
-/** An error thrown by a `TypeWrapperReader`. The parser adds the position to the message. */
-export class TypeWrapperError extends Error {}
+/** An error thrown by a `ExtendedJsonTypeReader`. The parser adds the position to the message. */
+export class ExtendedJsonTypeError extends Error {}
 
 /** Integers with at most this many characters are exact as JavaScript numbers. */
 const SAFE_DIGITS = 15;
@@ -77,11 +77,11 @@ export class JsonParser {
   readonly #text: string;
   readonly #what: string;
   readonly #line: number | undefined;
-  readonly #readObject: TypeWrapperReader;
+  readonly #readObject: ExtendedJsonTypeReader;
   #at = 0;
   #depth = 0;
 
-  constructor(text: string, { what, line }: JsonSourceInfo, readObject: TypeWrapperReader) {
+  constructor(text: string, { what, line }: JsonSourceInfo, readObject: ExtendedJsonTypeReader) {
     this.#text = text;
     this.#what = what;
     this.#line = line;
@@ -237,7 +237,7 @@ export class JsonParser {
     try {
       return this.#readObject(object, isElement);
     } catch (error) {
-      if (error instanceof TypeWrapperError) this.#fail(start, error.message);
+      if (error instanceof ExtendedJsonTypeError) this.#fail(start, error.message);
       throw error;
     }
   }
@@ -256,10 +256,10 @@ export class JsonParser {
   }
 
   #fail(at: number, cause: string): never {
-    const place = formatLineAndColumn(this.#text, at, this.#line);
+    const location = formatLineAndColumn(this.#text, at, this.#line);
     throw new CronosError(
       "INVALID_ARGUMENT",
-      `${this.#what} must be extended JSON: ${place} has ${cause}`,
+      `${this.#what} must be extended JSON: ${location} has ${cause}`,
     );
   }
 }

@@ -17,13 +17,19 @@
  *   47 timestamps   seconds u32, increment u32
  *   50 regex · 55 DBPointer · 60 code · 65 code with scope
  *
- * No key is a prefix of another, so keys can be concatenated, and invertedKey() reverses their
+ * No key is a prefix of another, so keys can be concatenated, and toDescendingKey() reverses their
  * order. Equal values, such as 5, 5.0 and Decimal 5.00, have equal keys.
  */
 import type { Key } from "../base/key.ts";
-import { encodeKeyBytes, keyFromBytes, encodeKeyText, keyU32, keyU8 } from "../base/key.ts";
-import { countWorkForBytes, countWork } from "../base/work-meter.ts";
-import { readDecimal } from "./decimal.ts";
+import {
+  encodeKeyBytes,
+  keyFromBytes,
+  encodeKeyText,
+  encodeKeyU32,
+  encodeKeyU8,
+} from "../base/key.ts";
+import { countCpuWorkForBytes, countCpuWork } from "../base/work-meter.ts";
+import { unpackDecimal128 } from "./decimal.ts";
 import type { FiniteDecimal } from "./decimal.ts";
 import { readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
@@ -47,7 +53,7 @@ import type { BsonArray, BsonDocument, BsonValue, DbPointer } from "./types.ts";
 /**
  * The type classes in sort order. Types in the same class, such as all numbers, compare by value.
  */
-export const typeClasses = {
+export const typeSortRanks = {
   minKey: 0x02,
   undefined: 0x04,
   null: 0x05,
@@ -68,47 +74,47 @@ export const typeClasses = {
 } as const;
 
 const classesByType: ReadonlyMap<number, number> = new Map([
-  [bsonTypes.minKey, typeClasses.minKey],
-  [bsonTypes.undefined, typeClasses.undefined],
-  [bsonTypes.null, typeClasses.null],
-  [bsonTypes.int32, typeClasses.number],
-  [bsonTypes.int64, typeClasses.number],
-  [bsonTypes.double, typeClasses.number],
-  [bsonTypes.decimal128, typeClasses.number],
-  [bsonTypes.string, typeClasses.string],
-  [bsonTypes.symbol, typeClasses.string],
-  [bsonTypes.document, typeClasses.document],
-  [bsonTypes.array, typeClasses.array],
-  [bsonTypes.binary, typeClasses.binary],
-  [bsonTypes.objectId, typeClasses.objectId],
-  [bsonTypes.boolean, typeClasses.boolean],
-  [bsonTypes.date, typeClasses.date],
-  [bsonTypes.timestamp, typeClasses.timestamp],
-  [bsonTypes.regex, typeClasses.regex],
-  [bsonTypes.dbPointer, typeClasses.dbPointer],
-  [bsonTypes.code, typeClasses.code],
-  [bsonTypes.codeWithScope, typeClasses.codeWithScope],
-  [bsonTypes.maxKey, typeClasses.maxKey],
+  [bsonTypes.minKey, typeSortRanks.minKey],
+  [bsonTypes.undefined, typeSortRanks.undefined],
+  [bsonTypes.null, typeSortRanks.null],
+  [bsonTypes.int32, typeSortRanks.number],
+  [bsonTypes.int64, typeSortRanks.number],
+  [bsonTypes.double, typeSortRanks.number],
+  [bsonTypes.decimal128, typeSortRanks.number],
+  [bsonTypes.string, typeSortRanks.string],
+  [bsonTypes.symbol, typeSortRanks.string],
+  [bsonTypes.document, typeSortRanks.document],
+  [bsonTypes.array, typeSortRanks.array],
+  [bsonTypes.binary, typeSortRanks.binary],
+  [bsonTypes.objectId, typeSortRanks.objectId],
+  [bsonTypes.boolean, typeSortRanks.boolean],
+  [bsonTypes.date, typeSortRanks.date],
+  [bsonTypes.timestamp, typeSortRanks.timestamp],
+  [bsonTypes.regex, typeSortRanks.regex],
+  [bsonTypes.dbPointer, typeSortRanks.dbPointer],
+  [bsonTypes.code, typeSortRanks.code],
+  [bsonTypes.codeWithScope, typeSortRanks.codeWithScope],
+  [bsonTypes.maxKey, typeSortRanks.maxKey],
 ]);
 
 /** Returns the class of a BSON type. A range filter matches only values in its operand's class. */
-export function typeClassOf(type: number): number {
-  return classesByType.get(type) ?? typeClasses.undefined;
+export function typeSortRankOf(type: number): number {
+  return classesByType.get(type) ?? typeSortRanks.undefined;
 }
 
-const numberStart = keyU8(typeClasses.number);
-const stringStart = keyU8(typeClasses.string);
-const objectIdStart = keyU8(typeClasses.objectId);
+const numberStart = encodeKeyU8(typeSortRanks.number);
+const stringStart = encodeKeyU8(typeSortRanks.string);
+const objectIdStart = encodeKeyU8(typeSortRanks.objectId);
 /** A scratch buffer for building the key of an ObjectId. */
-const idBytes = Buffer.alloc(13, typeClasses.objectId);
-const arrayStart = keyU8(typeClasses.array);
-const documentStart = keyU8(typeClasses.document);
-const exact = keyU8(0);
-const above = keyU8(1);
-const end = keyU8(0);
+const idBytes = Buffer.alloc(13, typeSortRanks.objectId);
+const arrayStart = encodeKeyU8(typeSortRanks.array);
+const documentStart = encodeKeyU8(typeSortRanks.document);
+const exact = encodeKeyU8(0);
+const above = encodeKeyU8(1);
+const end = encodeKeyU8(0);
 
 /** The key of a missing value, which sorts like null. */
-export const missingValueKey: Key = keyU8(typeClasses.null);
+export const missingValueKey: Key = encodeKeyU8(typeSortRanks.null);
 
 /** Returns the sort key of a BSON-encoded value, without decoding the common types. */
 export function orderedKeyOfRaw(raw: RawValue): Key {
@@ -123,20 +129,20 @@ export function orderedKeyOfRaw(raw: RawValue): Key {
     case bsonTypes.objectId:
       return objectIdStart + bytes.toString("latin1", at, raw.end);
     default:
-      return orderedKey(readValue(raw));
+      return encodeOrderedKey(readValue(raw));
   }
 }
 
 /** Returns the sort key of a decoded value. */
-export function orderedKey(value: BsonValue): Key {
+export function encodeOrderedKey(value: BsonValue): Key {
   switch (typeof value) {
     case "number":
       return numberStart + doubleKey(value) + exact;
     case "string":
-      countWorkForBytes(value.length);
+      countCpuWorkForBytes(value.length);
       return stringStart + encodeKeyText(value);
     case "boolean":
-      return keyU8(typeClasses.boolean) + keyU8(value ? 1 : 0);
+      return encodeKeyU8(typeSortRanks.boolean) + encodeKeyU8(value ? 1 : 0);
     case "bigint":
       return numberStart + int64Key(value);
     default:
@@ -151,39 +157,46 @@ function objectKey(value: Exclude<BsonValue, null | number | string | boolean | 
     idBytes.write(value.hex, 1, "hex");
     return idBytes.toString("latin1");
   }
-  if (value instanceof BsonDate) return keyU8(typeClasses.date) + dateKey(value.ms);
+  if (value instanceof BsonDate) return encodeKeyU8(typeSortRanks.date) + dateKey(value.ms);
   if (value instanceof Double) return numberStart + doubleKey(value.value) + exact;
   if (value instanceof Decimal128) return numberStart + decimalKey(value);
   if (value instanceof BsonSymbol) return stringStart + encodeKeyText(value.text);
-  if (value instanceof BsonSingleton) return keyU8(typeClasses[value.name]);
+  if (value instanceof BsonSingleton) return encodeKeyU8(typeSortRanks[value.name]);
   return rareKey(value);
 }
 
 function rareKey(value: Binary | Timestamp | BsonRegex | Code | DbPointer): Key {
   if (value instanceof Binary) {
     const { subtype, bytes } = value;
-    const start = keyU8(typeClasses.binary) + keyU32(bytes.length) + keyU8(subtype);
+    const start =
+      encodeKeyU8(typeSortRanks.binary) + encodeKeyU32(bytes.length) + encodeKeyU8(subtype);
     return start + keyFromBytes(bytes);
   }
   if (value instanceof Timestamp) {
-    return keyU8(typeClasses.timestamp) + keyU32(value.seconds) + keyU32(value.increment);
+    return (
+      encodeKeyU8(typeSortRanks.timestamp) +
+      encodeKeyU32(value.seconds) +
+      encodeKeyU32(value.increment)
+    );
   }
   if (value instanceof BsonRegex) {
-    return keyU8(typeClasses.regex) + encodeKeyText(value.pattern) + encodeKeyText(value.options);
+    return (
+      encodeKeyU8(typeSortRanks.regex) + encodeKeyText(value.pattern) + encodeKeyText(value.options)
+    );
   }
   if (value instanceof Code) {
     const { code, scope } = value;
-    if (scope === undefined) return keyU8(typeClasses.code) + encodeKeyText(code);
-    return keyU8(typeClasses.codeWithScope) + encodeKeyText(code) + documentKey(scope);
+    if (scope === undefined) return encodeKeyU8(typeSortRanks.code) + encodeKeyText(code);
+    return encodeKeyU8(typeSortRanks.codeWithScope) + encodeKeyText(code) + documentKey(scope);
   }
   const { collection, id } = value;
-  return keyU8(typeClasses.dbPointer) + encodeKeyText(collection) + orderedKey(id);
+  return encodeKeyU8(typeSortRanks.dbPointer) + encodeKeyText(collection) + encodeOrderedKey(id);
 }
 
 function documentKey(document: BsonDocument): Key {
-  countWork(8 * document.size);
+  countCpuWork(8 * document.size);
   let key = "";
-  for (const [name, value] of document) key += orderedKeyOfField(name, orderedKey(value));
+  for (const [name, value] of document) key += orderedKeyOfField(name, encodeOrderedKey(value));
   return key + end;
 }
 
@@ -198,9 +211,9 @@ export function orderedKeyOfContainer(value: BsonArray | BsonDocument, parts: re
 }
 
 function arrayKey(array: BsonArray): Key {
-  countWork(4 * array.length);
+  countCpuWork(4 * array.length);
   let key = "";
-  for (const value of array) key += orderedKey(value);
+  for (const value of array) key += encodeOrderedKey(value);
   return key + end;
 }
 
@@ -212,15 +225,17 @@ function doubleKey(value: number): Key {
   scratch.setFloat64(0, value === 0 ? 0 : value);
   const high = scratch.getInt32(0);
   const low = scratch.getUint32(4);
-  if (high < 0) return keyU32(~high >>> 0) + keyU32(~low >>> 0);
-  return keyU32(high | 0x80000000) + keyU32(low);
+  if (high < 0) return encodeKeyU32(~high >>> 0) + encodeKeyU32(~low >>> 0);
+  return encodeKeyU32(high | 0x80000000) + encodeKeyU32(low);
 }
 
 function dateKey(ms: number): Key {
   // Encode the time as an int64. A date beyond 2^53 ms was already rounded when it was decoded to a
   // number.
   scratch.setBigInt64(0, BigInt(ms));
-  return keyU32((scratch.getUint32(0) ^ 0x80000000) >>> 0) + keyU32(scratch.getUint32(4));
+  return (
+    encodeKeyU32((scratch.getUint32(0) ^ 0x80000000) >>> 0) + encodeKeyU32(scratch.getUint32(4))
+  );
 }
 
 function int64Key(value: bigint): Key {
@@ -235,8 +250,8 @@ function int64Key(value: bigint): Key {
 const DECIMAL_WORK = 40;
 
 function decimalKey(value: Decimal128): Key {
-  countWork(DECIMAL_WORK);
-  const decimal = readDecimal(value);
+  countCpuWork(DECIMAL_WORK);
+  const decimal = unpackDecimal128(value);
   if (decimal.kind === "nan") return doubleKey(Number.NaN) + exact;
   if (decimal.kind === "infinity") {
     const infinity = Number.POSITIVE_INFINITY;
@@ -261,10 +276,10 @@ function digitsKey({
 }: Pick<FiniteDecimal, "isNegative" | "coefficient" | "exponent">): Key {
   const all = String(coefficient);
   const power = exponent + all.length + 0x4000;
-  let key = keyU8(power >> 8) + keyU8(power & 0xff);
-  for (const digit of all.replace(/0+$/, "")) key += keyU8(Number(digit) + 1);
+  let key = encodeKeyU8(power >> 8) + encodeKeyU8(power & 0xff);
+  for (const digit of all.replace(/0+$/, "")) key += encodeKeyU8(Number(digit) + 1);
   key += end;
-  return isNegative ? invertedKey(key) : key;
+  return isNegative ? toDescendingKey(key) : key;
 }
 
 /** Compares a decimal with a double exactly. The result is positive if the decimal is larger. */
@@ -306,8 +321,8 @@ function nextBelow(double: number): number {
 }
 
 /** Inverts every byte so that keys sort in reverse, for the descending fields of an index. */
-export function invertedKey(key: Key): Key {
-  countWork(key.length >> 5);
+export function toDescendingKey(key: Key): Key {
+  countCpuWork(key.length >> 5);
   const bytes = Buffer.from(key, "latin1");
   for (let at = 0; at < bytes.length; at++) bytes[at] = 0xff - (bytes[at] as number);
   return bytes.toString("latin1");

@@ -37,7 +37,7 @@ export function simpleJsonToBson(text: Buffer): Buffer | undefined {
   return text.length > TEXT_BYTES_MAX ? undefined : converter.document(text);
 }
 
-class Converter {
+class JsonToBsonConverter {
   #text: Buffer = Buffer.alloc(0);
   /** The read position in the JSON text. `#to` is the write position in the BSON output. */
   #at = 0;
@@ -233,7 +233,7 @@ class Converter {
   #longNumber(typeAt: number): boolean {
     const text = this.#text;
     let end = this.#at;
-    for (let byte = text[end]; byte !== undefined && isOfNumber(byte);) byte = text[++end];
+    for (let byte = text[end]; byte !== undefined && isNumberByte(byte);) byte = text[++end];
     const digits = text.toString("latin1", this.#at, end);
     if (!plainNumber.test(digits)) return false;
     this.#at = end;
@@ -274,10 +274,10 @@ class Converter {
   }
 }
 
-function isOfNumber(byte: number): boolean {
+function isNumberByte(byte: number): boolean {
   if (byte >= zero && byte <= nine) return true;
   return byte === minus || byte === 0x2b || byte === 0x2e || byte === 0x65 || byte === 0x45;
 }
 
 /** A single instance is enough, because each conversion is synchronous. */
-const converter = new Converter();
+const converter = new JsonToBsonConverter();

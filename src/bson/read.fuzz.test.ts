@@ -3,14 +3,14 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { isCronosError } from "../base/errors.ts";
 import { bsonDocuments } from "../../test/support/bson-values.ts";
-import { checkDocument, ElementCursor, readDocument } from "./read.ts";
+import { validateBsonDocument, ElementCursor, readDocument } from "./read.ts";
 import { encodeDocument, buildBsonDocument } from "./write.ts";
 
 test("documents are the same after they were written and read", () => {
   fc.assert(
     fc.property(bsonDocuments(3), (document) => {
       const bytes = encodeDocument(document);
-      assert.equal(checkDocument(bytes), bytes.length);
+      assert.equal(validateBsonDocument(bytes), bytes.length);
       assert.deepEqual(readDocument(bytes), document);
       assert.deepEqual(encodeDocument(readDocument(bytes)), bytes);
       const elements = new ElementCursor(bytes);
@@ -22,7 +22,7 @@ test("documents are the same after they were written and read", () => {
   );
 });
 
-test("damaged bytes either fail checkDocument() or can be read", () => {
+test("damaged bytes either fail validateBsonDocument() or can be read", () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { maxLength: 3 });
   fc.assert(
     fc.property(bsonDocuments(3), changes, fc.nat(5), (document, changed, cut) => {
@@ -30,7 +30,7 @@ test("damaged bytes either fail checkDocument() or can be read", () => {
       for (const [at, byte] of changed) bytes[at % bytes.length] = byte;
       const damaged = bytes.subarray(0, bytes.length - cut);
       try {
-        checkDocument(damaged);
+        validateBsonDocument(damaged);
       } catch (error) {
         assert.ok(isCronosError(error, "INVALID_ARGUMENT"), String(error));
         return;

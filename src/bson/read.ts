@@ -4,10 +4,11 @@
  *   document   i32 total length, elements, 00
  *   element    type, name, 00, value
  *
- * Integers are little-endian. Every function except checkDocument() assumes a valid document.
+ * Integers are little-endian. Every function except validateBsonDocument() assumes a valid
+ * document.
  */
 import { CronosError } from "../base/errors.ts";
-import { countWorkForBytes, countWork } from "../base/work-meter.ts";
+import { countCpuWorkForBytes, countCpuWork } from "../base/work-meter.ts";
 import {
   Binary,
   BsonDate,
@@ -137,7 +138,7 @@ export function readDocument(bytes: Buffer, at = 0): BsonDocument {
   const document = new Map<string, BsonValue>();
   const elements = new ElementCursor(bytes, at);
   while (elements.next()) document.set(elements.name, readValue(elements));
-  countWork(4 + 4 * document.size);
+  countCpuWork(4 + 4 * document.size);
   return document;
 }
 
@@ -146,7 +147,7 @@ export function readArray(bytes: Buffer, at: number): BsonValue[] {
   const array: BsonValue[] = [];
   const elements = new ElementCursor(bytes, at);
   while (elements.next()) array.push(readValue(elements));
-  countWork(1 + array.length);
+  countCpuWork(1 + array.length);
   return array;
 }
 
@@ -156,7 +157,7 @@ export function readValue({ bytes, type, at, end }: RawValue): BsonValue {
     case bsonTypes.double:
       return toBsonDouble(bytes.readDoubleLE(at));
     case bsonTypes.string:
-      countWorkForBytes(end - at);
+      countCpuWorkForBytes(end - at);
       return bytes.toString("utf8", at + 4, end - 1);
     case bsonTypes.document:
       return readDocument(bytes, at);
@@ -291,7 +292,7 @@ const sizedTypes: ReadonlyMap<number, number> = new Map([
  * Throws INVALID_ARGUMENT unless a valid document begins at `at` and ends at `end` or before.
  * Returns where it ends.
  */
-export function checkDocument(bytes: Buffer, at = 0, end = bytes.length): number {
+export function validateBsonDocument(bytes: Buffer, at = 0, end = bytes.length): number {
   return checkNested(bytes, { at, end, depth: 1 });
 }
 
@@ -322,8 +323,8 @@ function checkNested(bytes: Buffer, { at, end, depth }: Nested): number {
   return last + 1;
 }
 
-function checkValue(bytes: Buffer, type: number, place: Nested): number {
-  const { at, end, depth } = place;
+function checkValue(bytes: Buffer, type: number, nested: Nested): number {
+  const { at, end, depth } = nested;
   const shortest = sizedTypes.get(type);
   if (shortest !== undefined && (end - at < shortest || int32At(bytes, at) < 0)) {
     throw invalid("a value is truncated");

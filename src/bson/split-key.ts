@@ -1,7 +1,7 @@
 /** Splits and decodes compound keys, which are concatenated sort keys (see ordered-key.ts). */
 import type { Key } from "../base/key.ts";
 import { readKeyText, readKeyU32 } from "../base/key.ts";
-import { typeClasses } from "./ordered-key.ts";
+import { typeSortRanks } from "./ordered-key.ts";
 import type { BsonValue } from "./types.ts";
 
 const OBJECT_ID_BYTES = 12;
@@ -9,7 +9,7 @@ const NUMBER_BYTES = 8;
 
 /**
  * Returns the end of the sort key that starts at `at`. Set `isInverted` for a key from
- * invertedKey().
+ * toDescendingKey().
  */
 export function endOfOrderedKey(key: Key, at: number, isInverted: boolean): number {
   const reader = new KeyReader(key, isInverted);
@@ -33,29 +33,29 @@ class KeyReader {
   /** Returns the position after a value. `at` is the position after its type class byte. */
   afterValue(typeClass: number, at: number): number {
     switch (typeClass) {
-      case typeClasses.number:
+      case typeSortRanks.number:
         return this.#afterNumber(at + NUMBER_BYTES);
-      case typeClasses.string:
-      case typeClasses.code:
+      case typeSortRanks.string:
+      case typeSortRanks.code:
         return this.#afterText(at);
-      case typeClasses.document:
+      case typeSortRanks.document:
         return this.#afterItems(at, true);
-      case typeClasses.array:
+      case typeSortRanks.array:
         return this.#afterItems(at, false);
-      case typeClasses.binary:
+      case typeSortRanks.binary:
         return at + 5 + ((readKeyU32(this.#key, at) ^ (this.#mask === 0 ? 0 : -1)) >>> 0);
-      case typeClasses.objectId:
+      case typeSortRanks.objectId:
         return at + OBJECT_ID_BYTES;
-      case typeClasses.boolean:
+      case typeSortRanks.boolean:
         return at + 1;
-      case typeClasses.date:
-      case typeClasses.timestamp:
+      case typeSortRanks.date:
+      case typeSortRanks.timestamp:
         return at + NUMBER_BYTES;
-      case typeClasses.regex:
+      case typeSortRanks.regex:
         return this.#afterText(this.#afterText(at));
-      case typeClasses.dbPointer:
+      case typeSortRanks.dbPointer:
         return this.#afterText(at) + 1 + OBJECT_ID_BYTES;
-      case typeClasses.codeWithScope:
+      case typeSortRanks.codeWithScope:
         return this.#afterItems(this.#afterText(at), true);
       default:
         return at;
@@ -93,13 +93,13 @@ const scratch = new DataView(new ArrayBuffer(NUMBER_BYTES));
  */
 export function decodeOrderedKey(key: Key): BsonValue | undefined {
   switch (key.charCodeAt(0)) {
-    case typeClasses.null:
+    case typeSortRanks.null:
       return null;
-    case typeClasses.string:
+    case typeSortRanks.string:
       return readKeyText(key, 1).text;
-    case typeClasses.boolean:
+    case typeSortRanks.boolean:
       return key.charCodeAt(1) === 1;
-    case typeClasses.number:
+    case typeSortRanks.number:
       return key.length === NUMBER_BYTES + 2 ? doubleAt(key, 1) : undefined;
     default:
       return undefined;

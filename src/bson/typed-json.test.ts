@@ -32,7 +32,7 @@ const otherForms: readonly (readonly [string, BsonValue])[] = [
   ],
 ];
 
-test("readTypeWrapper() reads the older and shorter forms", () => {
+test("readExtendedJsonType() reads the older and shorter forms", () => {
   for (const [text, value] of otherForms) assert.deepEqual(parseExtendedJson(text), value, text);
 });
 
@@ -60,7 +60,7 @@ const wrongValues: readonly string[] = [
   '{"$dbPointer":{"$ref":"a","$id":1}}',
 ];
 
-test("readTypeWrapper() throws for values that a type cannot have", () => {
+test("readExtendedJsonType() throws for values that a type cannot have", () => {
   for (const text of wrongValues) {
     const message = /line 1, column 1 has a wrong \$.*: expected /;
     assert.throws(() => parseExtendedJson(text), message, text);

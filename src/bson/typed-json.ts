@@ -5,7 +5,7 @@
  *   {"$date": 5}   {"$binary": "AA==", "$type": "00"}   {"$regex": "^a", "$options": "i"}
  */
 import { parseDecimal } from "./decimal-text.ts";
-import { TypeWrapperError } from "./json-parser.ts";
+import { ExtendedJsonTypeError } from "./json-parser.ts";
 import {
   Binary,
   BsonDate,
@@ -73,10 +73,10 @@ const companions: ReadonlySet<string> = new Set(["$type", "$scope", "$options"])
 
 /**
  * Converts a type wrapper to its BSON value, and returns other objects unchanged. If `isOperator`
- * is set, {"$regex": …} is kept as a query operator. Throws a TypeWrapperError for a malformed
+ * is set, {"$regex": …} is kept as a query operator. Throws a ExtendedJsonTypeError for a malformed
  * wrapper.
  */
-export function readTypeWrapper(object: BsonDocument, isOperator: boolean): BsonValue {
+export function readExtendedJsonType(object: BsonDocument, isOperator: boolean): BsonValue {
   for (const [name, value] of object) {
     const form = forms.get(name);
     if (form !== undefined) return valueOf(object, name, form);
@@ -89,12 +89,14 @@ export function readTypeWrapper(object: BsonDocument, isOperator: boolean): Bson
 function valueOf(object: BsonDocument, name: string, form: TypeForm): BsonValue {
   for (const other of object.keys()) {
     if (other !== name && other !== form.companion) {
-      throw new TypeWrapperError(`${JSON.stringify(other)} beside ${name}, which must be alone`);
+      throw new ExtendedJsonTypeError(
+        `${JSON.stringify(other)} beside ${name}, which must be alone`,
+      );
     }
   }
   const value = form.read(object.get(name) as BsonValue, object);
   if (value !== undefined) return value;
-  throw new TypeWrapperError(`a wrong ${name}: expected ${form.expected}`);
+  throw new ExtendedJsonTypeError(`a wrong ${name}: expected ${form.expected}`);
 }
 
 /**

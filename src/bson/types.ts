@@ -281,11 +281,14 @@ export function bsonTypeByName(name: string): number | undefined {
   return undefined;
 }
 
-/** A plain object of BSON values by field name, which documentOf() converts to a document. */
+/**
+ * A plain object of BSON values by field name, which bsonDocumentFromFields() converts to a
+ * document.
+ */
 export type BsonFieldValues = Readonly<Record<string, BsonValue | undefined>>;
 
 /** Builds a document from an object, omitting undefined fields. */
-export function documentOf(fields: BsonFieldValues): BsonDocument {
+export function bsonDocumentFromFields(fields: BsonFieldValues): BsonDocument {
   const document = new Map<string, BsonValue>();
   for (const [name, value] of Object.entries(fields)) {
     if (value !== undefined) document.set(name, value);

@@ -1,5 +1,5 @@
 /** Estimates the BSON size of values without encoding them. */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import {
   Binary,
   BsonDate,
@@ -32,23 +32,23 @@ export function estimateBsonSize(value: BsonValue): number {
   return sizeWithin(value, INTERMEDIATE_VALUE_BYTES_MAX, 0);
 }
 
-function sizeWithin(value: BsonValue, room: number, depth: number): number {
+function sizeWithin(value: BsonValue, bytesLeft: number, depth: number): number {
   if (depth > DEPTH_MAX) return Number.POSITIVE_INFINITY;
   if (isArray(value)) {
-    countWork(value.length);
+    countCpuWork(value.length);
     let bytes = DOCUMENT_BYTES;
-    for (let at = 0; at < value.length && bytes <= room; at++) {
+    for (let at = 0; at < value.length && bytes <= bytesLeft; at++) {
       const element = value[at] as BsonValue;
-      bytes += indexBytes(at) + sizeWithin(element, room - bytes, depth + 1);
+      bytes += indexBytes(at) + sizeWithin(element, bytesLeft - bytes, depth + 1);
     }
     return bytes;
   }
   if (isDocument(value)) {
-    countWork(value.size);
+    countCpuWork(value.size);
     let bytes = DOCUMENT_BYTES;
     for (const [name, field] of value) {
-      if (bytes > room) break;
-      bytes += ELEMENT_BYTES + name.length + sizeWithin(field, room - bytes, depth + 1);
+      if (bytes > bytesLeft) break;
+      bytes += ELEMENT_BYTES + name.length + sizeWithin(field, bytesLeft - bytes, depth + 1);
     }
     return bytes;
   }
@@ -83,7 +83,7 @@ export class BsonSizeCache {
     let depth = 0;
     const parts = isArray(value) ? value.entries() : value;
     for (const [name, each] of parts) {
-      countWork(2);
+      countCpuWork(2);
       const part = at > DEPTH_MAX ? { bytes: 0, depth: DEPTH_MAX } : this.#measure(each, at + 1);
       bytes += part.bytes + (typeof name === "number" ? indexBytes(name) : 2 + name.length);
       depth = Math.max(depth, part.depth + 1);

@@ -1,6 +1,6 @@
 /** Writes BSON element by element, from decoded values or from the bytes of other documents. */
 import { CronosError } from "../base/errors.ts";
-import { countWorkForBytes, countWork } from "../base/work-meter.ts";
+import { countCpuWorkForBytes, countCpuWork } from "../base/work-meter.ts";
 import { int32At } from "./read.ts";
 import type { ElementCursor, RawValue } from "./read.ts";
 import {
@@ -52,13 +52,13 @@ export class BsonWriter {
    * Writes an array element. The index is written digit by digit, because String() would dominate
    * the cost.
    */
-  item(place: number, value: BsonValue): void {
+  item(index: number, value: BsonValue): void {
     let digits = 1;
-    for (let next = 10; next <= place; next *= 10) digits++;
+    for (let next = 10; next <= index; next *= 10) digits++;
     this.#reserve(digits + 2);
     const bytes = this.#bytes;
     bytes[this.#at] = bsonTypeOf(value);
-    for (let at = digits, left = place; at > 0; at--, left = Math.floor(left / 10)) {
+    for (let at = digits, left = index; at > 0; at--, left = Math.floor(left / 10)) {
       bytes[this.#at + at] = DIGIT_ZERO + (left % 10);
     }
     bytes[this.#at + digits + 1] = 0;
@@ -105,7 +105,7 @@ export class BsonWriter {
   /** Ends the whole document and returns it; the writer can begin another one. */
   finish(): Buffer {
     this.end();
-    countWorkForBytes(this.#at);
+    countCpuWorkForBytes(this.#at);
     const document = this.#bytes.subarray(0, this.#at);
     // Copy a small document, which would waste most of the buffer. A large document takes the
     // buffer over.
@@ -198,14 +198,14 @@ export class BsonWriter {
   }
 
   #document(document: BsonDocument): void {
-    countWork(2 * document.size);
+    countCpuWork(2 * document.size);
     this.#begin();
     for (const [name, value] of document) this.field(name, value);
     this.end();
   }
 
   #array(array: BsonArray): void {
-    countWork(array.length);
+    countCpuWork(array.length);
     this.#begin();
     for (let at = 0; at < array.length; at++) this.item(at, array[at] as BsonValue);
     this.end();

@@ -8,9 +8,9 @@ import { parseDuration, parseSize } from "../server/config/units.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { BenchOptions, BenchProfile } from "./bench/bench-options.ts";
 import { resolveBenchOptions, benchProfiles } from "./bench/bench-options.ts";
-import { formatProgress, formatResult, isCleanRun } from "./bench/bench-result.ts";
-import { measurementNames } from "./bench/measurements.ts";
-import type { MeasurementName } from "./bench/measurements.ts";
+import { formatProgress, formatResult, isBenchFreeOfErrors } from "./bench/bench-result.ts";
+import { shardBenchmarkNames } from "./bench/measurements.ts";
+import type { ShardBenchmarkName } from "./bench/measurements.ts";
 
 const SHARDS_DURATION_MS = 5_000;
 const SHARDS_WARM_UP_MS = 5_000;
@@ -57,7 +57,7 @@ export function benchCommand(): Command {
 interface ShardsFlags {
   readonly processes: readonly number[];
   readonly dataDir: string;
-  readonly only?: readonly MeasurementName[];
+  readonly only?: readonly ShardBenchmarkName[];
   readonly warmUp?: number;
   readonly moveSize?: number;
   /** `duration` and `json` are inherited from the parent command, `bench`. */
@@ -70,7 +70,7 @@ function shardsCommand(): Command {
     .description("Start servers with different numbers of shards and compare them")
     .option("--processes <numbers>", "Shard counts for the throughput test", countsOf, [1, 2, 4])
     .option("--data-dir <directory>", "Directory for the servers' temporary data", tmpdir())
-    .option("--only <names>", `Tests to run: ${measurementNames.join(", ")}`, measurementsOf)
+    .option("--only <names>", `Tests to run: ${shardBenchmarkNames.join(", ")}`, measurementsOf)
     .addOption(option("--warm-up <duration>", "Warm-up time (default 5s)", parseDuration))
     .addOption(option("--move-size <size>", "Size of the moved shard (default 64MB)", movedBytesOf))
     .addHelpText("after", "\nAlso accepts --duration (per test, default 5s) and --json.")
@@ -87,7 +87,7 @@ function shardsCommand(): Command {
 }
 
 async function benchShards(flags: ShardsFlags): Promise<number> {
-  const { compareShards, formatShardComparison: shownComparison } =
+  const { benchmarkShardCounts: compareShards, formatShardComparison: shownComparison } =
     await import("./bench/compare-shards.ts");
   // On a signal, call process.exit(), whose handlers stop the servers and remove their data.
   const exit = (): never => process.exit(exitCodes.fault);
@@ -100,7 +100,7 @@ async function benchShards(flags: ShardsFlags): Promise<number> {
       program: process.argv[1] ?? "",
       parent: flags.dataDir,
       counts: flags.processes,
-      only: flags.only ?? measurementNames,
+      only: flags.only ?? shardBenchmarkNames,
       movedBytes: flags.moveSize ?? MOVED_BYTES,
       warmUpMs: flags.warmUp ?? SHARDS_WARM_UP_MS,
       durationMs: flags.duration ?? SHARDS_DURATION_MS,
@@ -120,11 +120,11 @@ function countsOf(text: string): number[] {
   throw new InvalidArgumentError(`Use numbers from 1 to ${SHARDS_MAX}, as in 1,2,4.`);
 }
 
-function measurementsOf(text: string): MeasurementName[] {
+function measurementsOf(text: string): ShardBenchmarkName[] {
   return text.split(",").map((name) => {
-    const known = measurementNames.find((each) => each === name.trim());
+    const known = shardBenchmarkNames.find((each) => each === name.trim());
     if (known !== undefined) return known;
-    throw new InvalidArgumentError(`Use some of ${measurementNames.join(",")}.`);
+    throw new InvalidArgumentError(`Use some of ${shardBenchmarkNames.join(",")}.`);
   });
 }
 
@@ -142,7 +142,7 @@ async function bench(options: BenchOptions, isJson: boolean): Promise<number> {
       progress: (progress) => void process.stderr.write(`${formatProgress(progress)}\n`),
     });
     process.stdout.write(`${isJson ? JSON.stringify(result) : formatResult(result)}\n`);
-    return isCleanRun(result) ? exitCodes.ok : exitCodes.fault;
+    return isBenchFreeOfErrors(result) ? exitCodes.ok : exitCodes.fault;
   } catch (error) {
     process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
     return exitCodes.fault;

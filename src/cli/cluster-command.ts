@@ -74,16 +74,22 @@ function changeCommand(action: ShardAction, description: string): Command {
       withErrorExit(async (given: string | undefined, { wait, ...wanted }: { wait: boolean }) => {
         const remote = await import("./cluster/remote-shards.ts");
         const url = urlOf(given);
-        const change = () => remote.changeShards(url, action, wanted);
-        const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
+        const change = () => remote.requestShardAction(url, action, wanted);
+        const reportProblem = (problem: string): void =>
+          void process.stderr.write(`Waiting: ${problem}\n`);
         const clock = new RealClock();
-        const waiting = { read: () => remote.fetchShardsStatus(url), clock, tell, again: change };
-        const isOfOne = "topic" in wanted || "bucket" in wanted;
-        const moved = isOfOne ? remote.waitForTopicMove : remote.waitForShardMoves;
+        const waiting = {
+          read: () => remote.fetchShardsStatus(url),
+          clock,
+          tell: reportProblem,
+          again: change,
+        };
+        const isTopicOrBucket = "topic" in wanted || "bucket" in wanted;
+        const moved = isTopicOrBucket ? remote.waitForTopicMove : remote.waitForShardMoves;
         const begun = await change();
         const status = wait ? await moved(waiting) : begun;
         process.stdout.write(`${remote.formatShardsStatus(status)}\n`);
-        const isFailed = isOfOne && !status.isMoving && status.problem !== undefined;
+        const isFailed = isTopicOrBucket && !status.isMoving && status.problem !== undefined;
         if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
       }),
     );
@@ -128,7 +134,8 @@ function statusCommand(): Command {
     .option("--json", "Print the status as JSON")
     .action(
       withErrorExit(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
-        const { readStatus, formatStatus: shownStatus } = await import("./cluster/read-status.ts");
+        const { fetchClusterAndShardStatus: readStatus, formatClusterAndShardStatus: shownStatus } =
+          await import("./cluster/read-status.ts");
         const status = await readStatus(urlOf(url));
         const all = { ...status.cluster, ...status.shards };
         process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
@@ -155,7 +162,7 @@ function verifyCommand(): Command {
     .description("Check that all nodes have the same data, while the cluster stays online")
     .action(
       withErrorExit(async (url: string | undefined) => {
-        const { verifyCluster } = await import("./cluster/remote-cluster.ts");
+        const { verifyReplicasMatch: verifyCluster } = await import("./cluster/remote-cluster.ts");
         const { text, isEqual } = await verifyCluster(urlOf(url));
         process.stdout.write(`${text}\n`);
         if (!isEqual) throw new Error("The nodes could not be verified as identical");

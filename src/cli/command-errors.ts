@@ -46,6 +46,6 @@ export function configureErrorOutput(command: Command): void {
 function withServeHint(text: string, { commands }: Command): string {
   const [said, flag] = /^error: unknown option '([^=']+)[^]*?'/.exec(text) ?? [];
   const serve = commands.find((each) => each.name() === "serve");
-  const isOfServe = flag !== undefined && serve?.options.some(({ long }) => long === flag);
-  return isOfServe ? `${said} (Did you mean serve ${flag}?)` : text;
+  const isServeFlag = flag !== undefined && serve?.options.some(({ long }) => long === flag);
+  return isServeFlag ? `${said} (Did you mean serve ${flag}?)` : text;
 }

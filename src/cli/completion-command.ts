@@ -3,7 +3,7 @@
  * hidden command that those scripts call.
  */
 import { Argument, Command } from "commander";
-import type { CommandHost } from "./shell-command.ts";
+import type { CliProcessContext } from "./shell-command.ts";
 
 const shells = ["bash", "zsh", "fish"] as const;
 
@@ -12,7 +12,7 @@ bash  in ~/.bashrc:                 source <(cronosdb completion bash)
 zsh   in ~/.zshrc, after compinit:  source <(cronosdb completion zsh)
 fish  once:  cronosdb completion fish > ~/.config/fish/completions/cronosdb.fish`;
 
-export function completionCommand({ machine }: CommandHost): Command {
+export function completionCommand({ machine }: CliProcessContext): Command {
   return new Command("completion")
     .description("Print a shell completion script for commands, topics and groups")
     .addArgument(new Argument("<shell>", "Your shell").choices(shells))
@@ -25,7 +25,10 @@ export function completionCommand({ machine }: CommandHost): Command {
 }
 
 /** Creates the hidden command that the completion scripts run when the user presses Tab. */
-export function completionCandidatesCommand({ machine }: CommandHost, program: Command): Command {
+export function completionCandidatesCommand(
+  { machine }: CliProcessContext,
+  program: Command,
+): Command {
   return new Command("candidates").argument("[words...]").action(async (args: string[]) => {
     const { completeArguments } = await import("./shell/complete-arguments.ts");
     const found = await completeArguments(machine, program, args);

@@ -24,7 +24,7 @@ function growthPercent(heapBytes: number): number {
 }
 
 /** Starts adjusting the heap growth, unless Node was started with --heap-growing-percent. */
-export function controlHeapGrowth(): void {
+export function startHeapGrowthTuning(): void {
   if (process.execArgv.some((flag) => /^--heap[-_]growing[-_]percent/.test(flag))) return;
   const adjust = (): void => {
     const percent = growthPercent(getHeapStatistics().used_heap_size);

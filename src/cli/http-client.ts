@@ -73,9 +73,9 @@ export class HttpClient {
    * Sends a request and returns the response, whatever its status. Throws ConnectionError or the
    * signal's abort reason.
    */
-  async send(asked: HttpRequest): Promise<HttpClientResponse> {
-    const { body, signal, silenceMs = IDLE_TIMEOUT_MS, redirects = REDIRECTS_MAX } = asked;
-    const request = { method: body === undefined ? "GET" : "POST", ...asked } as const;
+  async send(httpRequest: HttpRequest): Promise<HttpClientResponse> {
+    const { body, signal, silenceMs = IDLE_TIMEOUT_MS, redirects = REDIRECTS_MAX } = httpRequest;
+    const request = { method: body === undefined ? "GET" : "POST", ...httpRequest } as const;
     const message = await this.#exchange(request);
     const { statusCode: status = 0, headers } = message;
     const moves = request.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
@@ -85,16 +85,21 @@ export class HttpClient {
     message.destroy();
     const { origin, pathname, search } = new URL(headers.location, this.url);
     const next = new HttpClient(origin, origin === this.url.origin ? { login: this.login } : {});
-    return next.send({ ...asked, path: pathname + search, query: {}, redirects: redirects - 1 });
+    return next.send({
+      ...httpRequest,
+      path: pathname + search,
+      query: {},
+      redirects: redirects - 1,
+    });
   }
 
   close(): void {
     this.#agent?.destroy();
   }
 
-  async #exchange(asked: HttpRequest): Promise<http.IncomingMessage> {
-    const { method, signal, answerMs = IDLE_TIMEOUT_MS } = asked;
-    const sent = await this.#start(asked);
+  async #exchange(httpRequest: HttpRequest): Promise<http.IncomingMessage> {
+    const { method, signal, answerMs = IDLE_TIMEOUT_MS } = httpRequest;
+    const sent = await this.#start(httpRequest);
     let isConnected = false;
     let timer: NodeJS.Timeout | undefined;
     const limit = (ms: number): void => {
@@ -117,11 +122,12 @@ export class HttpClient {
     } catch (error) {
       signal?.throwIfAborted();
       if (method === "GET" && sent.reusedSocket && systemErrorCode(error) === "ECONNRESET") {
-        return await this.#exchange(asked);
+        return await this.#exchange(httpRequest);
       }
-      const doubt = isConnected && method !== "GET" ? "; the command may have been run" : "";
+      const unknownOutcomeHint =
+        isConnected && method !== "GET" ? "; the command may have been run" : "";
       throw new ConnectionError(
-        `No answer from ${this.displayAddress}: ${describeConnectionError(error)}${doubt}`,
+        `No answer from ${this.displayAddress}: ${describeConnectionError(error)}${unknownOutcomeHint}`,
         error,
       );
     } finally {

@@ -21,7 +21,7 @@ export function inspectCommand(): Command {
 
 async function inspect(dataDir: string, isJson: boolean): Promise<number> {
   const [
-    { inspectData },
+    { inspectDataDirectory: inspectData },
     { formatReport, formatReportAsJson: reportJson },
     { RealDisk },
     lmdb,

@@ -19,7 +19,7 @@ import { resetPasswordCommand } from "./reset-password-command.ts";
 import { restoreCommand } from "./restore-command.ts";
 import { serveCommand } from "./serve-command.ts";
 import { shellCommand, builtinSubcommands } from "./shell-command.ts";
-import type { CommandHost } from "./shell-command.ts";
+import type { CliProcessContext } from "./shell-command.ts";
 
 /** Runs the command line; the exit status is set when it resolves. */
 export async function runProgram(version: string, launch: LaunchOptions): Promise<void> {
@@ -45,7 +45,11 @@ export async function runProgram(version: string, launch: LaunchOptions): Promis
   }
 }
 
-export function createProgram(version: string, host: CommandHost, launch?: LaunchOptions): Command {
+export function createProgram(
+  version: string,
+  host: CliProcessContext,
+  launch?: LaunchOptions,
+): Command {
   const program = new Command("cronosdb")
     .description("A time-driven database: events that fire on time. Default command: serve.")
     .version(version)

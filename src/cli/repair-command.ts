@@ -23,13 +23,14 @@ export function repairCommand(): Command {
 
 /** Repairs a data directory. Without `acceptLoss`, repairs that lose data are only reported. */
 export async function repairDirectory(dataDir: string, acceptLoss: boolean): Promise<RepairReport> {
-  const [{ repairData }, node, { createRepairDependencies: realParts }] = await Promise.all([
-    import("./repair/repair-data.ts"),
-    import("./repair/repair-node.ts"),
-    import("./repair/repair-dependencies.ts"),
-  ]);
+  const [{ repairDatabaseFiles: repairData }, node, { createRepairDependencies: realParts }] =
+    await Promise.all([
+      import("./repair/repair-data.ts"),
+      import("./repair/repair-node.ts"),
+      import("./repair/repair-dependencies.ts"),
+    ]);
   const parts = realParts();
-  const run = (await isShardedNode(parts.disk, dataDir)) ? node.repairNode : repairData;
+  const run = (await isShardedNode(parts.disk, dataDir)) ? node.repairNodeAsStandalone : repairData;
   return run(dataDir, parts, { acceptLoss });
 }
 

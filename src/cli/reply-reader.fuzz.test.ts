@@ -3,7 +3,7 @@ import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rounds, seeds } from "../../test/support/torture.ts";
-import { ReplyReader } from "./reply-reader.ts";
+import { RespReplyParser } from "./reply-reader.ts";
 
 const { reply } = fc.letrec<{ reply: string }>((tie) => ({
   reply: fc.oneof(
@@ -22,9 +22,9 @@ const { reply } = fc.letrec<{ reply: string }>((tie) => ({
 }));
 
 for (const seed of seeds(1, 20)) {
-  test(`ReplyReader parses replies from chunks of any size, seed ${seed}`, () => {
+  test(`RespReplyParser parses replies from chunks of any size, seed ${seed}`, () => {
     const isFound = (replies: string[], size: number): void => {
-      const frames = new ReplyReader({ isRaw: true });
+      const frames = new RespReplyParser({ isRaw: true });
       const bytes = Buffer.from(replies.join(""));
       const found: unknown[] = [];
       for (let at = 0; at < bytes.length; at += size)
@@ -36,8 +36,8 @@ for (const seed of seeds(1, 20)) {
   });
 }
 
-test("ReplyReader refuses another protocol", () => {
+test("RespReplyParser refuses another protocol", () => {
   for (const text of ["HTTP/1.1 400 Bad Request\r\n", "\n", "$x\r\n", "*1\r\n".repeat(200)]) {
-    assert.throws(() => new ReplyReader().add(Buffer.from(text)), /not the Redis protocol/);
+    assert.throws(() => new RespReplyParser().add(Buffer.from(text)), /not the Redis protocol/);
   }
 });

@@ -24,7 +24,7 @@ const textTypes = "$=";
 const listTypes = "*~>%";
 const allTypes = scalarTypes + textTypes + listTypes;
 
-export class ReplyReader {
+export class RespReplyParser {
   /** The lists that are being read, the outermost first. */
   readonly #open: { readonly items: RespReply[]; readonly length: number }[] = [];
   /** The bytes consumed so far of the incomplete reply. They are kept only in raw mode. */

@@ -14,12 +14,12 @@ CRONOS_PASSWORD, --password-file or the URL: http://user:password@host:8080.
 Exit status: 0 success, 1 failure, 2 usage error, 3 no connection.`;
 
 /** The process interface that commands use, and the callback that receives their exit status. */
-export interface CommandHost {
+export interface CliProcessContext {
   readonly machine: ShellProcess;
   exit(status: number): void;
 }
 
-export function shellCommand({ machine, exit }: CommandHost): Command {
+export function shellCommand({ machine, exit }: CliProcessContext): Command {
   const add = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text];
   return withSession(new Command("shell"))
     .description("Shell for events, Redis commands and InfluxQL; also runs piped scripts")
@@ -33,11 +33,11 @@ export function shellCommand({ machine, exit }: CommandHost): Command {
     });
 }
 
-export function builtinSubcommands(host: CommandHost): Command[] {
+export function builtinSubcommands(host: CliProcessContext): Command[] {
   return builtinCommands.map((word) => builtinSubcommand(word, host));
 }
 
-function builtinSubcommand(word: BuiltinCommand, { machine, exit }: CommandHost): Command {
+function builtinSubcommand(word: BuiltinCommand, { machine, exit }: CliProcessContext): Command {
   const clauses = argumentHelpLines(word);
   const said = clauses.length === 0 ? "" : `\nArguments, in any order:\n${clauses.join("\n")}\n`;
   const command = new Command(word.name)
@@ -49,7 +49,7 @@ function builtinSubcommand(word: BuiltinCommand, { machine, exit }: CommandHost)
     .allowExcessArguments();
   if (word.hasQuery) command.option("--db <name>", "Database of the query");
   return withSession(command).action(async (options: SessionOptions) => {
-    const { startBuiltin: startWord } = await import("./shell/start.ts");
+    const { runBuiltinInNewSession: startWord } = await import("./shell/start.ts");
     exit(await startWord(machine, options, { word, args: command.args }));
   });
 }

@@ -22,10 +22,12 @@ const filterName = Buffer.from("filter");
  * The data that a call accesses: a topic, bucket or ordered map, or the hash slot of a key. The
  * target of a bucket call includes the call's arguments as BSON.
  */
-export type CallTarget = readonly [...ShardLookupTarget, args?: Uint8Array | undefined] | number;
+export type CallRoutingKey =
+  | readonly [...ShardLookupTarget, args?: Uint8Array | undefined]
+  | number;
 
 /** Returns the target of a DataService.Call request, or undefined if no single shard owns it. */
-export function targetOfCall(request: DataRequest): CallTarget | undefined {
+export function routingKeyOfCall(request: DataRequest): CallRoutingKey | undefined {
   const {
     operation,
     namespace,
@@ -45,7 +47,10 @@ export function targetOfCall(request: DataRequest): CallTarget | undefined {
  * Returns the shard for a call on a divided bucket, or undefined if the arguments do not specify a
  * single value of the shard key.
  */
-export function shardOfCall(layout: BucketShardLayout, args: Buffer): number | undefined {
+export function shardOfDividedBucketCall(
+  layout: BucketShardLayout,
+  args: Buffer,
+): number | undefined {
   // Invalid arguments are ignored here, because the server reports them.
   const slot = tryOrUndefined(() => slotOfCall(shardKeyOf(layout), args));
   return slot === undefined ? undefined : shardOfSlot(layout, slot);

@@ -12,14 +12,14 @@ import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/dat
 import { errorFromStatus, toServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { Credentials } from "./credentials.ts";
-import { envelopeChannelOf, EnvelopeChannel } from "./envelope-channel.ts";
-import type { ClientExchange } from "./exchange.ts";
-import { DirectRoutes } from "./direct-routes.ts";
-import { PendingCalls } from "./pending-calls.ts";
+import { multiplexingChannelOf, MultiplexingChannel } from "./envelope-channel.ts";
+import type { ClientCallMultiplexer } from "./exchange.ts";
+import { DirectShardRouter } from "./direct-routes.ts";
+import { InFlightCallTracker } from "./pending-calls.ts";
 import { createChannelTls, explainTlsFailure } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { parseServerAddresses } from "./server-addresses.ts";
-import { ServerChannel } from "./server-channel.ts";
+import { FailoverChannel } from "./server-channel.ts";
 import { attemptUnaryCall } from "./unary-call.ts";
 
 /** The maximum number of bytes in flight on a stream before the server must wait. */
@@ -51,9 +51,9 @@ export interface ClientConnectionOptions extends Credentials {
 
 /** The state that all calls of one client share, in every namespace. */
 export interface ClientConnection {
-  readonly channel: ServerChannel;
+  readonly channel: FailoverChannel;
   /** The direct routes to shards, or undefined if direct routing is disabled. */
-  readonly routes: DirectRoutes | undefined;
+  readonly routes: DirectShardRouter | undefined;
   readonly clock: Clock;
   readonly retryMs: number;
   readonly publishRetryMs: number;
@@ -61,8 +61,8 @@ export interface ClientConnection {
    * The open exchanges (streams that each carry many calls), including those to servers that the
    * client no longer uses.
    */
-  readonly exchanges: ReadonlySet<ClientExchange>;
-  readonly pending: PendingCalls;
+  readonly exchanges: ReadonlySet<ClientCallMultiplexer>;
+  readonly pending: InFlightCallTracker;
   readonly waits: Set<AbortController>;
 }
 
@@ -76,7 +76,7 @@ export function openClientConnection(
   const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
   // Publishes are retried even with one address, so that a server restart does not lose jobs.
   const publishRetryMs = options.retryMs ?? retryMsDefault;
-  const exchanges = new Set<ClientExchange>();
+  const exchanges = new Set<ClientCallMultiplexer>();
   const secured = new Map(addresses.map((address) => [address, createChannelTls(address, tls)]));
   const clock = new RealClock();
   const open = (address: string): Client => {
@@ -99,17 +99,18 @@ export function openClientConnection(
       ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
     };
     const parts = { credentials, settings, clock, exchanges };
-    const channelOverride = new EnvelopeChannel(address, parts);
+    const channelOverride = new MultiplexingChannel(address, parts);
     return new Client(address, credentials, { channelOverride });
   };
-  const channel = new ServerChannel({ addresses, open, clock, random: new RealRandom() });
-  const pending = new PendingCalls();
+  const channel = new FailoverChannel({ addresses, open, clock, random: new RealRandom() });
+  const pending = new InFlightCallTracker();
   const waits = new Set<AbortController>();
   const parts = { channel, clock, retryMs, publishRetryMs, exchanges, pending, waits };
   const metadata = authorization(options);
   const routing = { clock, addresses, open, home: () => channel.client };
   const locate = locatorOver(channel, metadata);
-  const routes = options.direct === false ? undefined : new DirectRoutes({ ...routing, locate });
+  const routes =
+    options.direct === false ? undefined : new DirectShardRouter({ ...routing, locate });
   return { connection: { ...parts, routes }, metadata };
 }
 
@@ -143,12 +144,12 @@ function lastFault({ channel, clock }: ClientConnection): Promise<string> {
   });
 }
 
-function locatorOver(channel: ServerChannel, metadata: Metadata) {
+function locatorOver(channel: FailoverChannel, metadata: Metadata) {
   return async (wanted: readonly ShardLookupTarget[], signal: AbortSignal) => {
     const { client } = channel;
     const method = findRpcMethod("DataService", "Locate");
     const request = { arguments: wanted.map(encodeDataValue) };
-    const outcome = await attemptUnaryCall(envelopeChannelOf(client), {
+    const outcome = await attemptUnaryCall(multiplexingChannelOf(client), {
       method,
       request,
       metadata,

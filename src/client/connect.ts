@@ -32,16 +32,16 @@ import { ConnectionLossReporter } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
 import { RpcClient } from "./rpc-client.ts";
 import {
-  homeNamespace,
-  createRemoteKeysAndMap,
+  USER_DEFAULT_NAMESPACE,
+  createRemoteKeysAndZMapApis,
   createRemoteNamespacesApi,
-  createRemoteKeyWaits,
+  createRemoteKeyWaitProvider,
 } from "./remote-data.ts";
-import { RemoteDocuments } from "./remote-documents.ts";
-import type { OpenWatches } from "./remote-documents.ts";
+import { RemoteDocumentSource } from "./remote-documents.ts";
+import type { OpenChangeStreamSet } from "./remote-documents.ts";
 import { createRemoteEventsApi } from "./remote-events.ts";
-import type { RemoteConsumers } from "./remote-events.ts";
-import { createRemoteSeries } from "./remote-series.ts";
+import type { RemoteConsumerOperations } from "./remote-events.ts";
+import { createRemoteSeriesSource } from "./remote-series.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 import { RemoteTransactionStream } from "./remote-transaction.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
@@ -137,7 +137,7 @@ class Consumers {
   }
 
   /** Returns subscribe() and work() for the namespace of `calls`. */
-  forNamespace(calls: RpcClient): RemoteConsumers {
+  forNamespace(calls: RpcClient): RemoteConsumerOperations {
     const clock = this.#clock;
     const subscribe = (options: SubscribeOptions, handlers: number): RemoteSubscription => {
       const ended = (each: RemoteSubscription): void => void this.#subscriptions.delete(each);
@@ -213,13 +213,13 @@ export async function connect(
   const eventsOver = (scoped: RpcClient): EventsApi => {
     return createRemoteEventsApi(scoped, consumers.forNamespace(scoped), clock);
   };
-  const watches: OpenWatches = new Set();
+  const watches: OpenChangeStreamSet = new Set();
   const bucketsOver = (name: string) => {
-    const source = new RemoteDocuments(calls, name, watches);
+    const source = new RemoteDocumentSource(calls, name, watches);
     return <T extends object>(bucket: string): BucketApi<T> => createBucketApi<T>(source, bucket);
   };
   const namespace = (name: string): CoreNamespace => ({
-    ...createRemoteKeysAndMap(calls, name, createRemoteKeyWaits(calls, clock)),
+    ...createRemoteKeysAndZMapApis(calls, name, createRemoteKeyWaitProvider(calls, clock)),
     events: eventsOver(calls.inNamespace(name)),
     bucket: bucketsOver(name),
   });
@@ -239,12 +239,16 @@ export async function connect(
   const members = withDatabaseArgumentChecks({
     clock: new SystemDatabaseClock(clock),
     events: eventsOver(calls),
-    keys: createRemoteKeysAndMap(calls, homeNamespace, createRemoteKeyWaits(calls, clock)).keys,
+    keys: createRemoteKeysAndZMapApis(
+      calls,
+      USER_DEFAULT_NAMESPACE,
+      createRemoteKeyWaitProvider(calls, clock),
+    ).keys,
     namespaces: createRemoteNamespacesApi(calls),
     namespace,
-    bucket: bucketsOver(homeNamespace),
-    zmap: (name = homeNamespace) => createRemoteKeysAndMap(calls, name).zmap,
-    series: (name) => createSeriesApi(createRemoteSeries(calls), name),
+    bucket: bucketsOver(USER_DEFAULT_NAMESPACE),
+    zmap: (name = USER_DEFAULT_NAMESPACE) => createRemoteKeysAndZMapApis(calls, name).zmap,
+    series: (name) => createSeriesApi(createRemoteSeriesSource(calls), name),
     close,
     [Symbol.asyncDispose]: close,
   });

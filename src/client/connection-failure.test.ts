@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Metadata, status } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { errorFromStatus, toGrpcStatus } from "../protocols/grpc/messages/grpc-status.ts";
-import { addServerAddress } from "./connection-failure.ts";
+import { addAddressToConnectionError } from "./connection-failure.ts";
 
 const cases = [
   [status.UNAVAILABLE, "Connection dropped", "Connection dropped (server a:1)"],
@@ -17,16 +17,16 @@ const cases = [
 ] as const;
 
 for (const [code, details, expected] of cases) {
-  test(`addServerAddress() names the server for "${details}"`, () => {
+  test(`addAddressToConnectionError() names the server for "${details}"`, () => {
     const failure = { code, details, metadata: new Metadata() };
-    addServerAddress(failure, "a:1");
+    addAddressToConnectionError(failure, "a:1");
     const error = errorFromStatus(failure);
     assert.deepEqual([error.code, error.message], ["UNAVAILABLE", expected]);
   });
 }
 
-test("addServerAddress() leaves a database error unchanged", () => {
+test("addAddressToConnectionError() leaves a database error unchanged", () => {
   const failure = toGrpcStatus(new CronosError("UNAVAILABLE", "Shard 2 is down"));
-  addServerAddress(failure, "a:1");
+  addAddressToConnectionError(failure, "a:1");
   assert.equal(failure.details, "Shard 2 is down");
 });

@@ -7,12 +7,12 @@ import {
 } from "../protocols/grpc/messages/grpc-status.ts";
 
 /**
- * The library's error message for queued calls when ServerChannel abandons a connection attempt.
+ * The library's error message for queued calls when FailoverChannel abandons a connection attempt.
  */
 const abandonedConnectMessage = "Channel closed before call started";
 
 /** Adds the address to the message of a connection failure. Database errors are left unchanged. */
-export function addServerAddress(failure: StatusObject, address: string): void {
+export function addAddressToConnectionError(failure: StatusObject, address: string): void {
   if (!isConnectionFailure(failure)) return;
   const text = stripEmptyResolutionNote(failure.details);
   // Use UNAVAILABLE for every connection failure. The gRPC library reports some with other codes.

@@ -20,7 +20,7 @@ const createdTag = 6 << 3;
 const offsetTag = 7 << 3;
 const partitionTag = 8 << 3;
 
-export interface SingleDelivery {
+export interface SingleEventDelivery {
   readonly event: StoredEvent;
   readonly deliveryId: string;
   readonly attempt: number;
@@ -53,7 +53,7 @@ export interface SubscriptionStart {
 /** Decodes a message of a subscription. Returns undefined if the message has several events. */
 export function decodeSingleDelivery(
   message: Buffer,
-): SingleDelivery | RevokedDelivery | SubscriptionStart | undefined {
+): SingleEventDelivery | RevokedDelivery | SubscriptionStart | undefined {
   const reader = new ProtobufReader(message);
   let event: Uint8Array | undefined;
   let deliveryId = "";

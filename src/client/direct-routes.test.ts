@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeProcesses } from "../../test/support/fake-processes.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { CallTarget } from "./call-target.ts";
-import { envelopeChannelOf } from "./envelope-channel.ts";
-import { DIRECT_ROUTING_CALLS_MIN, DirectRoutes } from "./direct-routes.ts";
+import type { CallRoutingKey } from "./call-target.ts";
+import { multiplexingChannelOf } from "./envelope-channel.ts";
+import { CALLS_BEFORE_DIRECT_ROUTING, DirectShardRouter } from "./direct-routes.ts";
 
 const topic = ["topic", "", "t"] as const;
 
@@ -14,7 +14,7 @@ function routed() {
   const { open, connected } = fakeProcesses({ server: tokens });
   const home = open("server");
   const server = { owner: 1, asked: 0 };
-  const routes = new DirectRoutes({
+  const routes = new DirectShardRouter({
     clock,
     open,
     addresses: ["server"],
@@ -33,18 +33,18 @@ function routed() {
       };
     },
   });
-  const processOf = (target: CallTarget): string | undefined => {
+  const processOf = (target: CallRoutingKey): string | undefined => {
     const client = routes.clientFor(target);
-    return client && envelopeChannelOf(client).token;
+    return client && multiplexingChannelOf(client).token;
   };
   const pass = async (ms: number): Promise<void> => {
     for (let step = 0; step < 10; step++) await clock.advance(ms / 10);
   };
-  for (let n = 1; n < DIRECT_ROUTING_CALLS_MIN; n++) processOf(topic);
+  for (let n = 1; n < CALLS_BEFORE_DIRECT_ROUTING; n++) processOf(topic);
   return { routes, server, processOf, pass, connected };
 }
 
-test("DirectRoutes connects only when busy and only to owners, and stops refreshing when idle", async () => {
+test("DirectShardRouter connects only when busy and only to owners, and stops refreshing when idle", async () => {
   const { server, processOf, pass, connected } = routed();
   await pass(10_000);
   assert.deepEqual([processOf(topic), server.asked], [undefined, 0]);

@@ -17,20 +17,20 @@ import { hashedKeyPattern } from "../models/documents/placement.ts";
 import type { BucketShardLayout } from "../models/documents/placement.ts";
 import type { Timer } from "../ports/clock.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { shardOfCall } from "./call-target.ts";
-import type { CallTarget } from "./call-target.ts";
-import { envelopeChannelOf } from "./envelope-channel.ts";
-import { ShardConnections } from "./shard-connections.ts";
-import type { ShardConnectionsDependencies } from "./shard-connections.ts";
-import { PendingCalls } from "./pending-calls.ts";
+import { shardOfDividedBucketCall } from "./call-target.ts";
+import type { CallRoutingKey } from "./call-target.ts";
+import { multiplexingChannelOf } from "./envelope-channel.ts";
+import { ShardConnectionPool } from "./shard-connections.ts";
+import type { ShardConnectionPoolDependencies } from "./shard-connections.ts";
+import { InFlightCallTracker } from "./pending-calls.ts";
 
 /** The minimum number of calls that justifies opening direct connections. */
-export const DIRECT_ROUTING_CALLS_MIN = 50;
+export const CALLS_BEFORE_DIRECT_ROUTING = 50;
 /** The refresh interval starts short, because topics and buckets may not exist yet. */
 const REFRESH = { firstMs: 250, maxMs: 3_000 };
 const SWITCH_MS_MAX = 1_000;
 
-export interface DirectRoutesDependencies extends ShardConnectionsDependencies {
+export interface DirectShardRouterDependencies extends ShardConnectionPoolDependencies {
   /** Returns the main connection, which carries all calls without a direct route. */
   readonly home: () => Client;
   locate(
@@ -49,18 +49,18 @@ interface RoutingTable {
   readonly clients: readonly (Client | undefined)[];
 }
 
-export class DirectRoutes {
+export class DirectShardRouter {
   /** The routable calls that are in progress. */
-  readonly sent = new PendingCalls();
+  readonly sent = new InFlightCallTracker();
   /**
    * Pending while the routing table is being replaced. New calls wait for it, because on another
    * connection they could overtake earlier calls.
    */
   switching: Promise<void> | undefined;
-  readonly #parts: DirectRoutesDependencies;
-  readonly #connections: ShardConnections;
+  readonly #parts: DirectShardRouterDependencies;
+  readonly #connections: ShardConnectionPool;
   readonly #closing = new AbortController();
-  readonly #wanted = new Map<string, ShardLookupTarget>();
+  readonly #lookupTargets = new Map<string, ShardLookupTarget>();
   #usesKeys = false;
   #table: RoutingTable | undefined;
   /** The number of calls since the last refresh. */
@@ -69,9 +69,9 @@ export class DirectRoutes {
   /** The refresh timer. It stays set during a refresh, and is cleared when the client is idle. */
   #timer: Timer | undefined;
 
-  constructor(parts: DirectRoutesDependencies) {
+  constructor(parts: DirectShardRouterDependencies) {
     this.#parts = parts;
-    this.#connections = new ShardConnections(parts);
+    this.#connections = new ShardConnectionPool(parts);
   }
 
   get hasTable(): boolean {
@@ -79,12 +79,12 @@ export class DirectRoutes {
   }
 
   /** Returns the connection to the target's shard, or undefined if none is ready. */
-  clientFor(target: CallTarget): Client | undefined {
+  clientFor(target: CallRoutingKey): Client | undefined {
     const shard = this.#ownerOf(target);
     const client = shard === undefined ? undefined : this.#table?.clients[shard];
-    if (++this.#calls >= DIRECT_ROUTING_CALLS_MIN || client !== undefined)
+    if (++this.#calls >= CALLS_BEFORE_DIRECT_ROUTING || client !== undefined)
       this.#timer ??= this.#refreshAfter(0);
-    return client !== undefined && envelopeChannelOf(client).isReady ? client : undefined;
+    return client !== undefined && multiplexingChannelOf(client).isReady ? client : undefined;
   }
 
   /** Stops using a failed connection. Its calls take the main connection until the next refresh. */
@@ -101,7 +101,7 @@ export class DirectRoutes {
     this.#connections.close();
   }
 
-  #ownerOf(target: CallTarget): number | undefined {
+  #ownerOf(target: CallRoutingKey): number | undefined {
     if (typeof target === "number") {
       this.#usesKeys = true;
       return this.#table?.slots.ownerOf(target);
@@ -109,9 +109,12 @@ export class DirectRoutes {
     const located: ShardLookupTarget = [target[0], target[1], target[2]];
     const name = nameOf(located);
     const args = target[3];
-    if (this.#wanted.size < SHARD_LOOKUP_TARGETS_MAX) this.#wanted.set(name, located);
+    if (this.#lookupTargets.size < SHARD_LOOKUP_TARGETS_MAX) this.#lookupTargets.set(name, located);
     const layout = this.#table?.layouts.get(name);
-    return (layout && args && shardOfCall(layout, asBuffer(args))) ?? this.#table?.owners.get(name);
+    return (
+      (layout && args && shardOfDividedBucketCall(layout, asBuffer(args))) ??
+      this.#table?.owners.get(name)
+    );
   }
 
   #refreshAfter(ms: number): Timer {
@@ -128,22 +131,24 @@ export class DirectRoutes {
   }
 
   async #refresh(): Promise<void> {
-    const wanted = [...this.#wanted.values()];
+    const wanted = [...this.#lookupTargets.values()];
     // When the map of names to locate is full, clear it, so that it refills with the names in use
     // now.
-    if (wanted.length === SHARD_LOOKUP_TARGETS_MAX) this.#wanted.clear();
+    if (wanted.length === SHARD_LOOKUP_TARGETS_MAX) this.#lookupTargets.clear();
     const located = await this.#parts.locate(wanted, this.#closing.signal);
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
     const home = this.#parts.home();
     const connections = this.#connections;
-    const { token: homeToken } = envelopeChannelOf(home);
+    const { token: homeToken } = multiplexingChannelOf(home);
     connections.keepOnly(new Set(processes.flatMap((each) => each?.token ?? [])));
     const slots = new SlotMap({ version: 0, ranges });
     const layouts = (located?.layouts ?? []).map((each) => {
       return each && { shards: each.shards, key: hashedKeyPattern(each.paths) };
     });
-    const ofParts = layouts.flatMap((each) => each?.shards ?? []);
-    const used = [...new Set([...owners, ...ofParts, ...(this.#usesKeys ? slots.owners : [])])];
+    const bucketShards = layouts.flatMap((each) => each?.shards ?? []);
+    const used = [
+      ...new Set([...owners, ...bucketShards, ...(this.#usesKeys ? slots.owners : [])]),
+    ];
     const needed = used.flatMap((shard) => processes[shard] ?? []);
     await connections.search(
       needed.filter(({ token }) => token !== homeToken),

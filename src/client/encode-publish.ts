@@ -10,7 +10,7 @@
  */
 import type { CronosError } from "../base/errors.ts";
 import { isCronosError } from "../base/errors.ts";
-import { keyU48Max } from "../base/key.ts";
+import { KEY_U48_MAX } from "../base/key.ts";
 import { varintSize, WIRE_TYPE_BYTES, writeVarint } from "../base/protobuf.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/events-api.ts";
 import { encodePublishOptions } from "../engine/events/publish-options.ts";
@@ -92,7 +92,7 @@ export function metaWithTraceContext(event: AnyEventInput): AnyEventInput["meta"
   encoder.reset();
   const { topic, id, payload, meta = {}, priority = 0 } = event;
   // The server computes the due time of a delayed event, so assume the longest possible encoding.
-  encoder.add({ topic, id, payload, meta, priority, at: keyU48Max });
+  encoder.add({ topic, id, payload, meta, priority, at: KEY_U48_MAX });
   const isTaken = canAddTrace(
     encoder.bytes.subarray(0, encoder.length),
     encodeTraceMetaEntries(trace),

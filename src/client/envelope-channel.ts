@@ -7,31 +7,31 @@ import type { ChannelCredentials, ChannelOptions, Client } from "@grpc/grpc-js";
 import type { Clock } from "../ports/clock.ts";
 import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
 import { processTokenHeader } from "../protocols/grpc/messages/direct-calls.ts";
-import type { ChannelCall } from "./enveloped-call.ts";
-import { ClientExchange } from "./exchange.ts";
+import type { GrpcCallStream } from "./enveloped-call.ts";
+import { ClientCallMultiplexer } from "./exchange.ts";
 
 /** Bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
 const bulkRpcPattern = /\/(?:Replay|QuerySeries|StreamSeries)$/;
 
-export interface EnvelopeChannelOptions {
+export interface MultiplexingChannelOptions {
   readonly credentials: ChannelCredentials;
   readonly settings: ChannelOptions;
   readonly clock: Clock;
   /** The set in which the channel registers each exchange until the exchange ends. */
-  readonly exchanges: Set<ClientExchange>;
+  readonly exchanges: Set<ClientCallMultiplexer>;
 }
 
-export class EnvelopeChannel extends Channel {
+export class MultiplexingChannel extends Channel {
   /** The token that identifies which process of a sharded server this channel last connected to. */
   token: string | undefined;
-  readonly #options: EnvelopeChannelOptions;
-  #exchange: ClientExchange | undefined;
+  readonly #options: MultiplexingChannelOptions;
+  #exchange: ClientCallMultiplexer | undefined;
   /**
    * Whether the server cannot multiplex calls. Reset on reconnecting, as it may have been upgraded.
    */
   #isUnsupported = false;
 
-  constructor(address: string, options: EnvelopeChannelOptions) {
+  constructor(address: string, options: MultiplexingChannelOptions) {
     super(address, options.credentials, options.settings);
     this.#options = options;
   }
@@ -72,7 +72,7 @@ export class EnvelopeChannel extends Channel {
    * Ignores the other parameters of Channel.createCall(): the client uses no deadlines or parent
    * calls.
    */
-  override createCall(path: string): ChannelCall {
+  override createCall(path: string): GrpcCallStream {
     if (!this.isReady) {
       this.#isUnsupported = false;
       // Stop adding calls to the current exchange: the server wants no new calls on its connection.
@@ -81,7 +81,7 @@ export class EnvelopeChannel extends Channel {
     if (this.#isUnsupported || bulkRpcPattern.test(path)) return this.#plainCall(path);
     if (this.#exchange?.isOpen !== true) {
       const { clock, exchanges } = this.#options;
-      this.#exchange = new ClientExchange({
+      this.#exchange = new ClientCallMultiplexer({
         clock,
         onAccepted: (headers) => this.#accepted(headers),
         onEnded: (ended) => exchanges.delete(ended),
@@ -98,7 +98,7 @@ export class EnvelopeChannel extends Channel {
   }
 
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
-  #plainCall(path: string): ChannelCall {
+  #plainCall(path: string): GrpcCallStream {
     return super.createCall(path, Infinity, undefined, null, undefined);
   }
 
@@ -108,6 +108,6 @@ export class EnvelopeChannel extends Channel {
   }
 }
 
-export function envelopeChannelOf(client: Client): EnvelopeChannel {
-  return client.getChannel() as EnvelopeChannel;
+export function multiplexingChannelOf(client: Client): MultiplexingChannel {
+  return client.getChannel() as MultiplexingChannel;
 }

@@ -16,9 +16,9 @@ import {
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
 import type { EnvelopeOutbox } from "../protocols/grpc/envelopes/outbox.ts";
 
-export type ChannelCall = experimental.CallStream;
-export type CallListener = Parameters<ChannelCall["start"]>[1];
-type SendContext = Parameters<ChannelCall["sendMessageWithContext"]>[0];
+export type GrpcCallStream = experimental.CallStream;
+export type CallListener = Parameters<GrpcCallStream["start"]>[1];
+type SendContext = Parameters<GrpcCallStream["sendMessageWithContext"]>[0];
 
 /** The maximum message size. A larger message would make the server end the whole exchange. */
 const MESSAGE_BYTES_MAX = requestBytesMax - 1024;
@@ -30,23 +30,23 @@ export function oversizedRequestMessage({ length }: Buffer): string | undefined 
 }
 
 /** The exchange (a stream shared by many calls) that carries a call. */
-export interface ParentExchange {
+export interface SharedCallStream {
   readonly outbox: Pick<EnvelopeOutbox, "add">;
   /**
    * The underlying gRPC call of the exchange, which provides the peer and authentication context.
    */
-  readonly outer: ChannelCall;
+  readonly outer: GrpcCallStream;
   /** Whether the server has confirmed that it supports envelopes. */
   readonly isAccepted: boolean;
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
-  plainCall(path: string): ChannelCall;
+  plainCall(path: string): GrpcCallStream;
   onEnded(call: number): void;
 }
 
-export class EnvelopedCall implements ChannelCall {
+export class MultiplexedCall implements GrpcCallStream {
   readonly #id: number;
   readonly #path: string;
-  readonly #carrier: ParentExchange;
+  readonly #sharedStream: SharedCallStream;
   readonly #flow: CallFlowControl;
   #started: { readonly metadata: Metadata; readonly listener: CallListener } | undefined;
   /**
@@ -61,19 +61,19 @@ export class EnvelopedCall implements ChannelCall {
   #hasMessages = false;
   #status: StatusObject | undefined;
   #hasEnded = false;
-  #plain: ChannelCall | undefined;
+  #plain: GrpcCallStream | undefined;
 
-  constructor(id: number, path: string, carrier: ParentExchange) {
+  constructor(id: number, path: string, carrier: SharedCallStream) {
     this.#id = id;
     this.#path = path;
-    this.#carrier = carrier;
+    this.#sharedStream = carrier;
     this.#flow = new CallFlowControl(id, carrier.outbox, this);
   }
 
   start(metadata: Metadata, listener: CallListener): void {
     this.#started = { metadata, listener };
     const opening = { bytes: pathBytes(this.#path), metadata: encodeMetadata(metadata) };
-    this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.open, opening));
+    this.#sharedStream.outbox.add(createEnvelope(this.#id, envelopeKinds.open, opening));
   }
 
   sendMessageWithContext(context: SendContext, message: Buffer): void {
@@ -86,7 +86,7 @@ export class EnvelopedCall implements ChannelCall {
     this.#firstMessage = this.#canRestart ? message : undefined;
     if (callback === undefined) return this.#flow.send(message, undefined);
     return this.#flow.send(message, () => {
-      if (this.#carrier.isAccepted) callback();
+      if (this.#sharedStream.isAccepted) callback();
       else this.#afterAccepted = callback;
     });
   }
@@ -95,7 +95,7 @@ export class EnvelopedCall implements ChannelCall {
     this.#isHalfClosed = true;
     if (this.#plain !== undefined) this.#plain.halfClose();
     else if (this.#status === undefined)
-      this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.end));
+      this.#sharedStream.outbox.add(createEnvelope(this.#id, envelopeKinds.end));
   }
 
   startRead(): void {
@@ -106,15 +106,15 @@ export class EnvelopedCall implements ChannelCall {
   cancelWithStatus(code: status, details: string): void {
     if (this.#plain !== undefined) return this.#plain.cancelWithStatus(code, details);
     if (this.#status === undefined)
-      this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.cancel));
+      this.#sharedStream.outbox.add(createEnvelope(this.#id, envelopeKinds.cancel));
     this.#status = { code, details, metadata: new Metadata() };
     this.#flow.close();
-    this.#carrier.onEnded(this.#id);
+    this.#sharedStream.onEnded(this.#id);
     return afterPromises(() => this.#passStatus());
   }
 
   getPeer(): string {
-    return (this.#plain ?? this.#carrier.outer).getPeer();
+    return (this.#plain ?? this.#sharedStream.outer).getPeer();
   }
 
   getCallNumber(): number {
@@ -124,8 +124,8 @@ export class EnvelopedCall implements ChannelCall {
   /** Does nothing, because credentials are sent as metadata. */
   setCredentials(): void {}
 
-  getAuthContext(): ReturnType<ChannelCall["getAuthContext"]> {
-    return this.#carrier.outer.getAuthContext();
+  getAuthContext(): ReturnType<GrpcCallStream["getAuthContext"]> {
+    return this.#sharedStream.outer.getAuthContext();
   }
 
   /**
@@ -163,23 +163,23 @@ export class EnvelopedCall implements ChannelCall {
       return this.end({ code: status.UNAVAILABLE, details, metadata: new Metadata() });
     }
     this.#plain = plain;
-    this.#carrier.onEnded(this.#id);
+    this.#sharedStream.onEnded(this.#id);
     plain.start(started.metadata, started.listener);
     if (this.#flow.isWanted) plain.startRead();
     if (this.#firstMessage !== undefined) this.#sendAgain(plain, this.#firstMessage);
     return this.#isHalfClosed ? plain.halfClose() : undefined;
   }
 
-  #plainCall(): ChannelCall | undefined {
+  #plainCall(): GrpcCallStream | undefined {
     try {
-      return this.#carrier.plainCall(this.#path);
+      return this.#sharedStream.plainCall(this.#path);
     } catch {
       // No call can be created, because the channel has been closed.
       return undefined;
     }
   }
 
-  #sendAgain(plain: ChannelCall, message: Buffer): void {
+  #sendAgain(plain: GrpcCallStream, message: Buffer): void {
     this.#firstMessage = undefined;
     const callback = (): void => {
       this.#flow.wasRead(Infinity);
@@ -191,7 +191,7 @@ export class EnvelopedCall implements ChannelCall {
   /** Ends the call. The listener receives the status after all buffered messages. */
   end(received: StatusObject): void {
     this.#status = received;
-    this.#carrier.onEnded(this.#id);
+    this.#sharedStream.onEnded(this.#id);
     this.#flow.receiveEnd();
   }
 

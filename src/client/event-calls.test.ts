@@ -5,8 +5,8 @@ import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
 import type { ResultsApi } from "../engine/events/results-api.ts";
 import { connect } from "./connect.ts";
-import { createEventCalls } from "./event-calls.ts";
-import type { EventCalls } from "./event-calls.ts";
+import { createEventRpcOperations } from "./event-calls.ts";
+import type { EventRpcOperations } from "./event-calls.ts";
 import { RpcClient } from "./rpc-client.ts";
 
 const hello = { topic: "t", id: "a", at: 5, payload: Buffer.from("Hello"), meta: { k: "v" } };
@@ -15,7 +15,7 @@ const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };
 type Ask = (events: EventsApi) => Promise<unknown>;
 
 /** One case for each rpc. The results over the network must equal the engine's results. */
-const calls: Readonly<Record<Exclude<keyof EventCalls, keyof ResultsApi>, Ask>> = {
+const calls: Readonly<Record<Exclude<keyof EventRpcOperations, keyof ResultsApi>, Ask>> = {
   cancel: (events) => events.cancel({ topic: "t", ids: ["a"] }),
   cancelEvents: (events) => events.cancelEvents({ topic: "t", ids: ["a"] }),
   reschedule: (events) => events.reschedule({ topic: "t", prefix: "" }, 9),
@@ -66,7 +66,7 @@ const furtherCalls: Readonly<Record<string, Ask>> = {
 };
 
 for (const [name, call] of Object.entries({ ...calls, ...furtherCalls })) {
-  test(`createEventCalls() return the same results as the engine: ${name}`, async (t) => {
+  test(`createEventRpcOperations() return the same results as the engine: ${name}`, async (t) => {
     const { events: fake, listener } = await serveFakeEvents(t);
     const database = await connect(listener.address);
     t.after(() => database.close());
@@ -81,14 +81,14 @@ for (const [name, call] of Object.entries({ ...calls, ...furtherCalls })) {
   });
 }
 
-test("createEventCalls() without rpcs use DataService, with the same results and checks", async (t) => {
+test("createEventRpcOperations() without rpcs use DataService, with the same results and checks", async (t) => {
   const { database, address } = await serveDatabase(t);
   const names = { isCommand: () => true, isCategory: () => true };
   await database.users.change("ann", ["on", ">p", "+@all", "~orders", "ns:shop"], names);
   await database.namespaces.create("shop");
   const connection = RpcClient.to(address, { username: "ann", password: "p" });
   t.after(() => connection.close());
-  const remote = createEventCalls(connection.inNamespace("shop"), {});
+  const remote = createEventRpcOperations(connection.inNamespace("shop"), {});
   const local = database.namespace("shop").events;
   await local.publishBatch([{ ...hello, topic: "orders" }, hello]);
   await remote.pauseGroup("g", "orders", true);
@@ -107,7 +107,7 @@ test("createEventCalls() without rpcs use DataService, with the same results and
   );
 });
 
-test("createEventCalls() reject with the engine's NOT_FOUND errors", async (t) => {
+test("createEventRpcOperations() reject with the engine's NOT_FOUND errors", async (t) => {
   const { listener } = await serveFakeEvents(t);
   const { events, close } = await connect(listener.address);
   t.after(close);

@@ -56,7 +56,7 @@ import type {
 } from "../protocols/grpc/messages/messages.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { RpcClient } from "./rpc-client.ts";
-import { createRemoteOperation } from "./remote-data.ts";
+import { createRemoteOperationRunner } from "./remote-data.ts";
 
 /**
  * The operations that are hand-written, because they take several messages or are on the hot path.
@@ -69,7 +69,7 @@ type HandWrittenOperation =
   | "replay"
   | "createGroup";
 
-export type EventCalls = Omit<EventsApi, HandWrittenOperation>;
+export type EventRpcOperations = Omit<EventsApi, HandWrittenOperation>;
 
 interface Row<Args extends readonly unknown[], Result> {
   readonly service: ServiceName;
@@ -82,9 +82,9 @@ interface Row<Args extends readonly unknown[], Result> {
 }
 
 type Rows = {
-  readonly [Name in keyof EventCalls]?: Row<
-    Parameters<EventCalls[Name]>,
-    Awaited<ReturnType<EventCalls[Name]>>
+  readonly [Name in keyof EventRpcOperations]?: Row<
+    Parameters<EventRpcOperations[Name]>,
+    Awaited<ReturnType<EventRpcOperations[Name]>>
   >;
 };
 
@@ -259,16 +259,16 @@ const rows: Rows = {
 };
 
 /** Creates a function for each event operation that runs the operation on the server. */
-export function createEventCalls(calls: RpcClient, rpcs: Rows = rows): EventCalls {
-  const place = { calls, namespace: calls.namespace };
+export function createEventRpcOperations(calls: RpcClient, rpcs: Rows = rows): EventRpcOperations {
+  const callContext = { calls, namespace: calls.namespace };
   const functions = Object.entries(plainDataEventOperations).map(([name, operation]) => {
     const row: Row<never, unknown> | undefined = rpcs[name as keyof Rows];
     if (row !== undefined) return [name, callOf(calls, row)] as const;
-    const run = createRemoteOperation(`events.${name}`, operation);
-    return [name, (...args: unknown[]) => run(place, args)] as const;
+    const run = createRemoteOperationRunner(`events.${name}`, operation);
+    return [name, (...args: unknown[]) => run(callContext, args)] as const;
   });
   // The cast is safe: the compiler checks that the table of operations lists every function.
-  return Object.fromEntries(functions) as unknown as EventCalls;
+  return Object.fromEntries(functions) as unknown as EventRpcOperations;
 }
 
 function callOf(calls: RpcClient, row: Row<never, unknown>) {

@@ -3,20 +3,20 @@ import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { fakeExchange } from "../../test/support/fake-exchange.ts";
 import { createEnvelope, envelopeKinds } from "../protocols/grpc/envelopes/envelope.ts";
-import { EXCHANGE_IDLE_MS } from "./exchange.ts";
+import { MULTIPLEXER_IDLE_TIMEOUT_MS } from "./exchange.ts";
 
 test("an exchange ends when it has had no calls for a while, and only then", async () => {
   const { exchange, begin, answer, clock, plain } = fakeExchange();
   for (let call = 1; call <= 6; call++) {
     begin("/short");
     answer(createEnvelope(call, envelopeKinds.status));
-    await clock.advance(EXCHANGE_IDLE_MS / 2);
+    await clock.advance(MULTIPLEXER_IDLE_TIMEOUT_MS / 2);
   }
   begin("/long");
-  await clock.advance(10 * EXCHANGE_IDLE_MS);
+  await clock.advance(10 * MULTIPLEXER_IDLE_TIMEOUT_MS);
   assert.equal(exchange.isOpen, true);
   answer(createEnvelope(7, envelopeKinds.status));
-  await clock.advance(2 * EXCHANGE_IDLE_MS);
+  await clock.advance(2 * MULTIPLEXER_IDLE_TIMEOUT_MS);
   assert.deepEqual([exchange.isOpen, plain[0]?.steps.at(-1)], [false, "cancel"]);
 });
 

@@ -17,32 +17,32 @@ import {
 } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
 import { EnvelopeOutbox } from "../protocols/grpc/envelopes/outbox.ts";
-import { EnvelopedCall } from "./enveloped-call.ts";
-import type { ChannelCall, ParentExchange } from "./enveloped-call.ts";
+import { MultiplexedCall } from "./enveloped-call.ts";
+import type { GrpcCallStream, SharedCallStream } from "./enveloped-call.ts";
 
 /** The interval of the idle check. An exchange ends after one to two intervals without calls. */
-export const EXCHANGE_IDLE_MS = 250;
+export const MULTIPLEXER_IDLE_TIMEOUT_MS = 250;
 
-export interface ClientExchangeOptions {
+export interface ClientCallMultiplexerOptions {
   readonly clock: Clock;
-  plainCall(path: string): ChannelCall;
+  plainCall(path: string): GrpcCallStream;
   /** Called if the server is too old to support envelopes. */
   onUnsupported(): void;
   onAccepted?(headers: Metadata): void;
-  onEnded(exchange: ClientExchange): void;
+  onEnded(exchange: ClientCallMultiplexer): void;
 }
 
-export class ClientExchange implements ParentExchange {
-  readonly outer: ChannelCall;
+export class ClientCallMultiplexer implements SharedCallStream {
+  readonly outer: GrpcCallStream;
   readonly outbox: EnvelopeOutbox;
   isAccepted = false;
-  readonly #options: ClientExchangeOptions;
-  readonly #calls = new Map<number, EnvelopedCall>();
+  readonly #options: ClientCallMultiplexerOptions;
+  readonly #calls = new Map<number, MultiplexedCall>();
   #lastId = 0;
   #idle: Timer | undefined;
   #state: "open" | "retired" | "ended" = "open";
 
-  constructor(options: ClientExchangeOptions) {
+  constructor(options: ClientCallMultiplexerOptions) {
     this.#options = options;
     const outer = options.plainCall(exchangePath);
     this.outer = outer;
@@ -64,8 +64,8 @@ export class ClientExchange implements ParentExchange {
   }
 
   /** Creates a call, which the caller must start immediately. */
-  createCall(path: string): ChannelCall {
-    const call = new EnvelopedCall(++this.#lastId, path, this);
+  createCall(path: string): GrpcCallStream {
+    const call = new MultiplexedCall(++this.#lastId, path, this);
     this.#calls.set(this.#lastId, call);
     return call;
   }
@@ -83,7 +83,7 @@ export class ClientExchange implements ParentExchange {
     this.outer.cancelWithStatus(code, "The connection was closed");
   }
 
-  plainCall(path: string): ChannelCall {
+  plainCall(path: string): GrpcCallStream {
     return this.#options.plainCall(path);
   }
 
@@ -100,7 +100,7 @@ export class ClientExchange implements ParentExchange {
    */
   #retireIfIdle(): void {
     const lastId = this.#lastId;
-    this.#idle = this.#options.clock.after(EXCHANGE_IDLE_MS, () => {
+    this.#idle = this.#options.clock.after(MULTIPLEXER_IDLE_TIMEOUT_MS, () => {
       this.#idle = undefined;
       if (this.#lastId === lastId) this.retire();
       else if (this.#calls.size === 0) this.#retireIfIdle();

@@ -4,10 +4,10 @@
  */
 import { afterPromises } from "../ports/machine-time.ts";
 
-export class PendingCalls {
+export class InFlightCallTracker {
   #count = 0;
   readonly #waiting: (() => void)[] = [];
-  readonly #held: (() => Promise<void>)[] = [];
+  readonly #deferred: (() => Promise<void>)[] = [];
 
   /**
    * Defers `call` until the microtasks of this tick have run or another call begins, so that calls
@@ -15,13 +15,13 @@ export class PendingCalls {
    */
   hold(call: () => Promise<void>): void {
     this.#count++;
-    if (this.#held.push(call) === 1) afterPromises(this.release);
+    if (this.#deferred.push(call) === 1) afterPromises(this.release);
   }
 
   /** Starts the calls that hold() deferred. */
   readonly release = (): void => {
-    if (this.#held.length === 0) return;
-    for (const call of this.#held.splice(0)) void call().finally(() => this.end());
+    if (this.#deferred.length === 0) return;
+    for (const call of this.#deferred.splice(0)) void call().finally(() => this.end());
   };
 
   begin(): void {

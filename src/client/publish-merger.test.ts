@@ -5,8 +5,8 @@ import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { errorFromStatus, toServiceError } from "../protocols/grpc/messages/grpc-status.ts";
-import { PendingCalls } from "./pending-calls.ts";
-import { PublishMerger } from "./publish-merger.ts";
+import { InFlightCallTracker } from "./pending-calls.ts";
+import { PublishCallBatcher } from "./publish-merger.ts";
 
 const later = 4e12;
 
@@ -19,7 +19,7 @@ function job(id: string, topic = "jobs", at = later) {
  * `refusal`.
  */
 function merging(refusal?: Error) {
-  const pending = new PendingCalls();
+  const pending = new InFlightCallTracker();
   const clock = new SimulatedClock();
   const sent: string[] = [];
   const call = async (_service: string, rpc: string, request: Buffer) => {
@@ -28,7 +28,10 @@ function merging(refusal?: Error) {
     if (refusal !== undefined) throw refusal;
     return { results: [...request].map((offset) => ({ offset })) };
   };
-  const merger = new PublishMerger({ call: call as never, hold: (f) => pending.hold(f) }, clock);
+  const merger = new PublishCallBatcher(
+    { call: call as never, hold: (f) => pending.hold(f) },
+    clock,
+  );
   const publish = (topics: readonly string[]) => {
     const all = topics.map((topic, at) => merger.publish(topic, Buffer.of(at)));
     return Promise.all(all.map(async (each) => (await each).offset));

@@ -31,7 +31,7 @@ interface Batch {
   bytes: number;
 }
 
-export class PublishMerger {
+export class PublishCallBatcher {
   readonly #calls: Pick<RpcClient, "call" | "hold">;
   readonly #clock: Clock;
   /**

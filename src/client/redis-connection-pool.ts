@@ -15,13 +15,13 @@ import type { RedisAddress, RedisClient } from "./redis-connection.ts";
 import type { ConnectionProvider } from "../engine/library/run-transaction.ts";
 
 /** The maximum number of concurrent transactions per client. Further transactions wait. */
-export const REDIS_TRANSACTIONS_MAX = 16;
+export const CONCURRENT_TRANSACTIONS_MAX = 16;
 
 export class RedisConnectionPool<Client extends RedisClient> {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #idle: RedisConnection<Client>[] = [];
-  readonly slots = new TransactionLimiter(REDIS_TRANSACTIONS_MAX);
+  readonly slots = new TransactionLimiter(CONCURRENT_TRANSACTIONS_MAX);
   /**
    * The number of failovers so far. Modulo the number of addresses, it selects the current address.
    */
@@ -35,8 +35,8 @@ export class RedisConnectionPool<Client extends RedisClient> {
   }
 
   /**
-   * Runs a transaction, waiting first if REDIS_TRANSACTIONS_MAX are already running. `run` must not
-   * leave the transaction open. If `addresses` is empty, the client's own server is used.
+   * Runs a transaction, waiting first if CONCURRENT_TRANSACTIONS_MAX are already running. `run`
+   * must not leave the transaction open. If `addresses` is empty, the client's own server is used.
    */
   use<Result>(
     run: (lane: ConnectionProvider<Client>) => Promise<Result>,
@@ -61,21 +61,21 @@ export class RedisConnectionPool<Client extends RedisClient> {
   }
 
   async #open(addresses: readonly RedisAddress[]): Promise<RedisConnection<Client>> {
-    const turn = this.#failovers;
-    const address = addresses[turn % addresses.length];
+    const failoverCount = this.#failovers;
+    const address = addresses[failoverCount % addresses.length];
     try {
       const connection = await RedisConnection.open(this.#client, this.#clock, address);
-      this.#failoversAtOpen.set(connection, turn);
+      this.#failoversAtOpen.set(connection, failoverCount);
       return connection;
     } catch (error) {
-      this.#failed(turn);
+      this.#failed(failoverCount);
       throw error;
     }
   }
 
   /** Advances to the next address, unless another transaction has already done so. */
-  #failed(turn: number | undefined): void {
-    if (turn === this.#failovers) this.#failovers++;
+  #failed(failoverCount: number | undefined): void {
+    if (failoverCount === this.#failovers) this.#failovers++;
   }
 
   #takeIdle(): RedisConnection<Client> | undefined {

@@ -8,7 +8,7 @@ import { RealClock } from "../ports/real-clock.ts";
 import {
   isClientActive,
   isErrorReply,
-  wrapClientForAttempt,
+  wrapClientForTransaction,
   RedisConnection,
 } from "./redis-connection.ts";
 import type { RedisClient } from "./redis-connection.ts";
@@ -59,9 +59,9 @@ for (const name of ["ioredis", "node-redis"] as const) {
   });
 }
 
-test("wrapClientForAttempt() returns a client that throws on every call after end()", async (t) => {
+test("wrapClientForTransaction() returns a client that throws on every call after end()", async (t) => {
   const { client } = await connectionTo(t, "ioredis");
-  const { lent, end } = wrapClientForAttempt(client as Redis);
+  const { lent, end } = wrapClientForTransaction(client as Redis);
   const { set } = lent;
   assert.equal(await lent.set("k", "1"), "OK");
   assert.deepEqual(await lent.pipeline().get("k").exec(), [[null, "1"]]);

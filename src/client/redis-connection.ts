@@ -129,7 +129,7 @@ export class RedisConnection<
   }
 
   lend(): TransactionAttempt<Client> {
-    return wrapClientForAttempt(this.client);
+    return wrapClientForTransaction(this.client);
   }
 
   /**
@@ -203,12 +203,12 @@ export class RedisConnection<
  * Wraps the client for one run of a transaction function. After end(), every call throws, because
  * it would run outside the transaction or in the next transaction.
  */
-export function wrapClientForAttempt<Client extends RedisClient>(
+export function wrapClientForTransaction<Client extends RedisClient>(
   client: Client,
 ): TransactionAttempt<Client> {
   const operations = new TransactionCallTracker();
   let isOver = false;
-  const lent = new Proxy(client, {
+  const guardedClient = new Proxy(client, {
     get(target, name) {
       // Methods must run on the client itself: a proxy has no private fields.
       const value: unknown = Reflect.get(target, name, target);
@@ -221,7 +221,11 @@ export function wrapClientForAttempt<Client extends RedisClient>(
       };
     },
   });
-  return { lent, allDone: () => operations.allDone(), end: () => void (isOver = true) };
+  return {
+    lent: guardedClient,
+    allDone: () => operations.allDone(),
+    end: () => void (isOver = true),
+  };
 }
 
 /**

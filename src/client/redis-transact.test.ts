@@ -5,7 +5,7 @@ import { Cluster, Redis } from "ioredis";
 import { createClient } from "redis";
 import { respDatabase } from "../../test/support/resp-database.ts";
 import { until } from "../../test/support/until.ts";
-import { REDIS_TRANSACTIONS_MAX } from "./redis-connection-pool.ts";
+import { CONCURRENT_TRANSACTIONS_MAX } from "./redis-connection-pool.ts";
 import { transact } from "./redis-transact.ts";
 
 async function connect(t: TestContext): Promise<Redis> {
@@ -107,10 +107,10 @@ test("transact() refuses a function that leaves MULTI open", async (t) => {
 
 test("transact() reuses connections until the client is closed", async (t) => {
   const redis = await connect(t);
-  const keys = Array.from({ length: 3 * REDIS_TRANSACTIONS_MAX }, (_, n) => `key:${n}`);
+  const keys = Array.from({ length: 3 * CONCURRENT_TRANSACTIONS_MAX }, (_, n) => `key:${n}`);
   await Promise.all(keys.map((key) => transact(redis, (tx) => tx.set(key, "1"))));
   const open = await clientCount(redis);
-  assert.ok(open > 1 && open <= 1 + REDIS_TRANSACTIONS_MAX, `${open} connections`);
+  assert.ok(open > 1 && open <= 1 + CONCURRENT_TRANSACTIONS_MAX, `${open} connections`);
   await transact(redis, (tx) => tx.set("a", "1"));
   assert.equal(await clientCount(redis), open);
   const other = redis.duplicate();

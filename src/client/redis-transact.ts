@@ -60,7 +60,7 @@ async function transactOn<Client extends RedisClient, Result>(
     connectionsOf.set(tx, connections as unknown as RedisConnectionPool<RedisClient>);
     return connections.slots.call(() => run(tx));
   };
-  return connections.use((lane) => runTransaction(lane, call, options), addresses);
+  return connections.use((provider) => runTransaction(provider, call, options), addresses);
 }
 
 function connectionsFor<Client extends RedisClient>(client: Client): RedisConnectionPool<Client> {

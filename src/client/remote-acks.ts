@@ -10,7 +10,7 @@ import { encodeBytesField, encodeVarintField } from "../base/protobuf.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { AckResponse } from "../protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
-import { envelopeChannelOf } from "./envelope-channel.ts";
+import { multiplexingChannelOf } from "./envelope-channel.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { isNotLeaderError } from "./retries.ts";
 
@@ -52,18 +52,18 @@ export class AckStreamPool {
 
   /** Returns the sender for the acknowledgements of a topic in the namespace of `calls`. */
   forTopic(calls: RpcClient, topic: string): Pick<AckStream, "send"> {
-    return { send: (id, message) => this.#to(calls.ownerOf(topic)).send(id, message) };
+    return { send: (id, message) => this.#streamFor(calls.ownerOf(topic)).send(id, message) };
   }
 
   async close(): Promise<void> {
     await Promise.all(Array.from(this.#streams.values(), (each) => each.close()));
   }
 
-  #to(owner: Client | undefined): AckStream {
+  #streamFor(owner: Client | undefined): AckStream {
     const known = this.#streams.get(owner);
     if (known !== undefined) return known;
     for (const [client, acks] of this.#streams) {
-      if (client === undefined || envelopeChannelOf(client).isReady) continue;
+      if (client === undefined || multiplexingChannelOf(client).isReady) continue;
       void acks.close();
       this.#streams.delete(client);
     }

@@ -26,7 +26,7 @@ import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/dat
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RpcClient } from "./rpc-client.ts";
-import { watchMap } from "./watch-map.ts";
+import { waitForZMapKeyChange } from "./watch-map.ts";
 
 /**
  * The transport of calls: a connection, where each call commits separately, or an open transaction.
@@ -37,24 +37,24 @@ type Calls = Pick<RpcClient, "call"> & Partial<Pick<RpcClient, "retryMs">>;
  * The namespace name that selects the user's home namespace, which is "global" unless an ACL rule
  * changes it.
  */
-export const homeNamespace = "";
+export const USER_DEFAULT_NAMESPACE = "";
 
-export interface RemoteScope extends BlockingCallTarget {
+export interface RemoteOperationContext extends BlockingCallTarget {
   readonly calls: Calls;
 }
 
 /** Returns the keys and the ordered map of a namespace on the server. */
-export function createRemoteKeysAndMap(
+export function createRemoteKeysAndZMapApis(
   calls: Calls,
   name: string,
   waits?: KeyWaitProvider,
 ): Pick<Namespace, "name" | "keys" | "zmap"> {
-  const place = { calls, namespace: name, waits };
-  return { name, keys: remoteKeys(place), zmap: remoteZMap(place) };
+  const callContext = { calls, namespace: name, waits };
+  return { name, keys: remoteKeys(callContext), zmap: remoteZMap(callContext) };
 }
 
 /** Implements blocking waits for keys. A wait changes nothing, so it is retried like a read. */
-export function createRemoteKeyWaits(calls: RpcClient, clock: Clock): KeyWaitProvider {
+export function createRemoteKeyWaitProvider(calls: RpcClient, clock: Clock): KeyWaitProvider {
   const until: KeyWaitProvider["until"] = async (awaited) => {
     const { namespace, operation, key, timeoutMs } = awaited;
     const args = [keyToBytes(key), { waitMs: timeoutMs }].map(encodeDataValue);
@@ -73,25 +73,25 @@ export function createRemoteKeyWaits(calls: RpcClient, clock: Clock): KeyWaitPro
 
 /** Returns the API that manages the server's namespaces. */
 export function createRemoteNamespacesApi(calls: RpcClient): NamespacesApi {
-  return remoteTree({ calls, namespace: homeNamespace });
+  return remoteTree({ calls, namespace: USER_DEFAULT_NAMESPACE });
 }
 
 /** Returns a function that runs the operation through DataService.Call. */
-export function createRemoteOperation(
+export function createRemoteOperationRunner(
   name: string,
   { shapes, rest }: Operation,
-): OperationRunner<RemoteScope> {
-  return async (place, args) => {
+): OperationRunner<RemoteOperationContext> {
+  return async (callContext, args) => {
     // Drop extra arguments, such as the index that Array.map() passes to its callback.
     const sent = (rest === undefined ? args.slice(0, shapes.length) : args).map((each, at) => {
       return shapes[at]?.toWire?.(each) ?? each;
     });
-    return call(place, name, sent);
+    return call(callContext, name, sent);
   };
 }
 
 async function call(
-  { calls, namespace }: RemoteScope,
+  { calls, namespace }: RemoteOperationContext,
   operation: string,
   args: OperationArguments,
 ) {
@@ -99,39 +99,49 @@ async function call(
   return decodeDataValue(await calls.call<DataValueMessage>("DataService", "Call", request));
 }
 
-const remoteKeys = implementOperations<KeysApi, RemoteScope>(keyOperations, (name, operation) => {
-  if (name === "scan") return (place, [options = {}]) => scan(place, options as KeyScanOptions);
-  const run = createRemoteOperation(`keys.${name}`, operation);
-  if (name !== "set") return withBlockingRetry(name, run);
-  // Undefined fields are not sent, so restore `old`, which the embedded database always returns.
-  return async (place, args) => ({ old: undefined, ...((await run(place, args)) as object) });
-});
+const remoteKeys = implementOperations<KeysApi, RemoteOperationContext>(
+  keyOperations,
+  (name, operation) => {
+    if (name === "scan")
+      return (callContext, [options = {}]) => scan(callContext, options as KeyScanOptions);
+    const run = createRemoteOperationRunner(`keys.${name}`, operation);
+    if (name !== "set") return withBlockingRetry(name, run);
+    // Undefined fields are not sent, so restore `old`, which the embedded database always returns.
+    return async (callContext, args) => ({
+      old: undefined,
+      ...((await run(callContext, args)) as object),
+    });
+  },
+);
 
-const remoteZMap = implementOperations<ZMapApi, RemoteScope>(
+const remoteZMap = implementOperations<ZMapApi, RemoteOperationContext>(
   orderedMapOperations,
   (name, operation) => {
-    if (name !== "watch") return createRemoteOperation(`zmap.${name}`, operation);
+    if (name !== "watch") return createRemoteOperationRunner(`zmap.${name}`, operation);
     return async ({ calls, namespace }, args) => {
       const [key, { signal } = {}] = args as Parameters<ZMapApi["watch"]>;
       const bytes = typeof key === "string" ? Buffer.from(key) : key;
-      await watchMap(calls, { namespace, key: bytes }, signal);
+      await waitForZMapKeyChange(calls, { namespace, key: bytes }, signal);
     };
   },
 );
 
-const remoteTree = implementOperations<NamespacesApi, RemoteScope>(
+const remoteTree = implementOperations<NamespacesApi, RemoteOperationContext>(
   namespaceOperations,
   (name, operation) => {
-    return createRemoteOperation(`namespaces.${name}`, operation);
+    return createRemoteOperationRunner(`namespaces.${name}`, operation);
   },
 );
 
-async function* scan(place: RemoteScope, options: KeyScanOptions): AsyncGenerator<Buffer> {
+async function* scan(
+  callContext: RemoteOperationContext,
+  options: KeyScanOptions,
+): AsyncGenerator<Buffer> {
   const { type, ...rest } = options;
   let { after } = options;
   let isEnd = false;
   while (!isEnd) {
-    const answer = await call(place, "keys.scan", [{ ...rest, after }, type]);
+    const answer = await call(callContext, "keys.scan", [{ ...rest, after }, type]);
     const page = answer as { readonly keys: readonly Buffer[]; readonly isEnd: boolean };
     yield* page.keys;
     after = page.keys.at(-1);

@@ -22,14 +22,14 @@ import type { RpcClient } from "./rpc-client.ts";
 import { createResumableStream } from "./resumable-stream.ts";
 
 /** The open watches of a connection, which are ended when the connection closes. */
-export type OpenWatches = Set<{ return(): Promise<unknown> }>;
+export type OpenChangeStreamSet = Set<{ return(): Promise<unknown> }>;
 
-export class RemoteDocuments implements DocumentSource {
+export class RemoteDocumentSource implements DocumentSource {
   readonly #calls: RpcClient;
   readonly #namespace: string;
-  readonly #watches: OpenWatches;
+  readonly #watches: OpenChangeStreamSet;
 
-  constructor(calls: RpcClient, namespace: string, watches: OpenWatches) {
+  constructor(calls: RpcClient, namespace: string, watches: OpenChangeStreamSet) {
     this.#calls = calls;
     this.#namespace = namespace;
     this.#watches = watches;

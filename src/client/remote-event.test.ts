@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { AckMessage, AckStream } from "./remote-acks.ts";
-import { RemoteEvent } from "./remote-event.ts";
+import { RemoteEventDelivery } from "./remote-event.ts";
 
 const away = new CronosError("UNAVAILABLE", "Connection dropped");
 const unknown = new CronosError("NOT_FOUND", "Delivery is not known");
@@ -37,7 +37,7 @@ function newEvent(answers: readonly (CronosError | undefined)[], isReturning = t
   const receivedAt = clock.monotonic();
   const group = { hasEnded: false };
   const parts = { acks: acks as AckStream, clock, ...listener, isReturning, receivedAt, group };
-  return { event: new RemoteEvent(delivery, parts), sent, clock, lost, group };
+  return { event: new RemoteEventDelivery(delivery, parts), sent, clock, lost, group };
 }
 
 test("an acknowledgement is sent again until the server is back", async () => {

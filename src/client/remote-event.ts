@@ -14,7 +14,7 @@ import { STACK_BYTES_MAX } from "../models/events/groups/retry.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { SingleDelivery } from "./decode-delivery.ts";
+import type { SingleEventDelivery } from "./decode-delivery.ts";
 import type { AckMessage, AckStream } from "./remote-acks.ts";
 import { isNotLeaderError } from "./retries.ts";
 
@@ -25,7 +25,7 @@ const FRESH_MS = 500;
 const RESEND_BACKOFF = { firstMs: 200, maxMs: 1_000 };
 const RESEND_FOR_MS = 60_000;
 
-interface RemoteEventDependencies {
+interface RemoteDeliveryDependencies {
   readonly acks: Pick<AckStream, "send">;
   readonly clock: Clock;
   readonly onAnswered: () => void;
@@ -44,7 +44,7 @@ interface RemoteEventDependencies {
   readonly receivedAt: number;
 }
 
-export class RemoteEvent implements TakenEvent {
+export class RemoteEventDelivery implements TakenEvent {
   readonly topic: string;
   readonly id: string;
   readonly at: number;
@@ -57,7 +57,7 @@ export class RemoteEvent implements TakenEvent {
   readonly deliveryId: string;
   readonly attempt: number;
   readonly ackTimeoutMs: number;
-  readonly #parts: RemoteEventDependencies;
+  readonly #parts: RemoteDeliveryDependencies;
   readonly #receivedAt: number;
   readonly #isLastAttempt: boolean;
   #isAnswered = false;
@@ -74,7 +74,7 @@ export class RemoteEvent implements TakenEvent {
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
 
-  constructor(delivery: SingleDelivery, parts: RemoteEventDependencies) {
+  constructor(delivery: SingleEventDelivery, parts: RemoteDeliveryDependencies) {
     const { event } = delivery;
     this.topic = event.topic;
     this.id = event.id;

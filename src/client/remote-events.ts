@@ -23,22 +23,22 @@ import type {
   PublishResponse,
 } from "../protocols/grpc/messages/messages.ts";
 import { encodePublish, eventValidationError } from "./encode-publish.ts";
-import { createEventCalls, errorFromResponse, throwIfFailed } from "./event-calls.ts";
-import { PublishMerger } from "./publish-merger.ts";
+import { createEventRpcOperations, errorFromResponse, throwIfFailed } from "./event-calls.ts";
+import { PublishCallBatcher } from "./publish-merger.ts";
 import type { CallOptions, RpcClient } from "./rpc-client.ts";
-import { replayRemote } from "./remote-replay.ts";
+import { replayRemoteEvents } from "./remote-replay.ts";
 import { createResultPoller } from "./remote-result.ts";
 
 /** The functions that create long-lived consumers, which the connection has to track. */
-export type RemoteConsumers = Pick<EventsApi, "subscribe" | "work">;
+export type RemoteConsumerOperations = Pick<EventsApi, "subscribe" | "work">;
 
 /** Returns the events API of a server. */
 export function createRemoteEventsApi(
   calls: RpcClient,
-  consumers: RemoteConsumers,
+  consumers: RemoteConsumerOperations,
   clock: Clock,
 ): EventsApi {
-  const others = createEventCalls(calls);
+  const others = createEventRpcOperations(calls);
   const { publish, publishBatch } = publishing(calls, clock);
   return {
     ...others,
@@ -48,7 +48,7 @@ export function createRemoteEventsApi(
     subscribe: (options) => consumers.subscribe(options),
     work: (options, handler) => consumers.work(options, handler),
     result: createResultPoller(calls, clock),
-    replay: (options) => replayRemote(calls, options),
+    replay: (options) => replayRemoteEvents(calls, options),
     createGroup: (group, topic) => createGroup(calls, group, topic),
     // Return nothing for an empty name, which the server would take as a request for all groups.
     getGroup: async (group) => (group === "" ? [] : others.getGroup(group)),
@@ -62,7 +62,7 @@ function publishing(calls: RpcClient, clock: Clock): Pick<EventsApi, "publish" |
     const options = { isRepeatable: isRepeatable(how), topic: how.topic };
     return calls.call("EventService", rpc, request, options);
   };
-  const merger = new PublishMerger(calls, clock);
+  const merger = new PublishCallBatcher(calls, clock);
   return {
     publish: async (event, options = {}) => {
       checkPublishOptions(options);

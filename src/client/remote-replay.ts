@@ -12,7 +12,7 @@ import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { ReplayEventMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RpcClient } from "./rpc-client.ts";
 
-export async function* replayRemote(
+export async function* replayRemoteEvents(
   calls: RpcClient,
   options: ReplayOptions,
 ): AsyncGenerator<StoredEvent> {
@@ -52,12 +52,12 @@ function requestOf(options: ReplayOptions): object {
 export class ReplayPosition {
   readonly #options: ReplayOptions;
   #last: StoredEvent | undefined;
-  #passed = 0;
+  #yieldedCount = 0;
   /**
    * The number of yielded events with the last event's schedule time. A resumed stream repeats
    * them.
    */
-  #passedAtLast = 0;
+  #yieldedAtLastTime = 0;
   /** Whether a resumed stream may still be repeating events that were already yielded. */
   #isRepeating = false;
 
@@ -66,7 +66,7 @@ export class ReplayPosition {
   }
 
   get isAtEnd(): boolean {
-    return this.#passed === this.#options.count;
+    return this.#yieldedCount === this.#options.count;
   }
 
   /** Returns the options for a stream that covers all remaining events. */
@@ -74,7 +74,8 @@ export class ReplayPosition {
     if (this.#last === undefined) return this.#options;
     this.#isRepeating = true;
     const { count } = this.#options;
-    const left = count === undefined ? {} : { count: count - this.#passed + this.#passedAtLast };
+    const left =
+      count === undefined ? {} : { count: count - this.#yieldedCount + this.#yieldedAtLastTime };
     return { ...this.#options, from: this.#last.at, ...left };
   }
 
@@ -87,8 +88,8 @@ export class ReplayPosition {
       return false;
     }
     this.#isRepeating = false;
-    this.#passed++;
-    this.#passedAtLast = event.at === last?.at ? this.#passedAtLast + 1 : 1;
+    this.#yieldedCount++;
+    this.#yieldedAtLastTime = event.at === last?.at ? this.#yieldedAtLastTime + 1 : 1;
     this.#last = event;
     return true;
   }

@@ -28,7 +28,7 @@ import type {
 import type { RpcClient } from "./rpc-client.ts";
 import { createResumableStream } from "./resumable-stream.ts";
 
-export function createRemoteSeries(calls: RpcClient): SeriesSource {
+export function createRemoteSeriesSource(calls: RpcClient): SeriesSource {
   return {
     write: async (given) => {
       const request = await given;

@@ -33,7 +33,7 @@ import { decodeSingleDelivery } from "./decode-delivery.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { AckStream } from "./remote-acks.ts";
 import type { RpcClient } from "./rpc-client.ts";
-import { RemoteEvent } from "./remote-event.ts";
+import { RemoteEventDelivery } from "./remote-event.ts";
 
 /** The delay before resubscribing. After a restart, it adds to the connection's reconnect delay. */
 const backoff = { firstMs: 50, maxMs: 400 };
@@ -87,13 +87,13 @@ export class RemoteSubscription implements EventSource {
   #group = { hasEnded: false };
   /** The monotonic time at which the connection was lost, or undefined while connected. */
   #lostAt: number | undefined;
-  readonly #fetched = new PrefetchBuffer<RemoteEvent>();
+  readonly #fetched = new PrefetchBuffer<RemoteEventDelivery>();
   /** Whether the current server allows buffered events to be handled in priority order. */
   #isByPriority = false;
   /** The events that handlers have taken and not yet acked or nacked, keyed by delivery id. */
-  readonly #inProgress = new Map<string, RemoteEvent>();
+  readonly #inProgress = new Map<string, RemoteEventDelivery>();
   /** The delivery ids whose acknowledgement is still in flight. */
-  readonly #unsettled = new Set<string>();
+  readonly #acksInFlight = new Set<string>();
   /** The ids of revoked deliveries whose handlers are still running. */
   readonly #revokedInProgress = new Set<string>();
   /** The limit on unacknowledged events that was last sent to the server, or 0 if none was sent. */
@@ -101,19 +101,19 @@ export class RemoteSubscription implements EventSource {
   #waiting: (() => void)[] = [];
   #isWaking = false;
   /** The time at which a handler first took an event in the current event loop tick. */
-  #takenAt: number | undefined;
+  #firstDequeueAt: number | undefined;
   /** The time since which handlers have blocked the event loop, so that no messages were read. */
   #blockedSince: number | undefined;
-  readonly #alive: Timer;
+  readonly #keepAliveTimer: Timer;
   #end: { readonly error?: CronosError } | undefined;
-  #left: Promise<void> | undefined;
+  #leavePromise: Promise<void> | undefined;
 
   constructor(options: SubscribeOptions, parts: RemoteSubscriptionDependencies) {
     this.#parts = parts;
     this.#isPrivate = options.group === undefined;
     this.#request = subscribeRequest(options, parts.handlers);
     // Keep the process alive even while disconnected.
-    this.#alive = parts.clock.keepAlive();
+    this.#keepAliveTimer = parts.clock.keepAlive();
     this.#connect();
   }
 
@@ -121,10 +121,10 @@ export class RemoteSubscription implements EventSource {
     if (this.#end === undefined) {
       // Before the stream ends, the server must learn which events handlers are still working on.
       for (const event of this.#inProgress.values()) event.reportInProgress();
-      if (!this.#isPrivate) this.#left = this.#leave();
+      if (!this.#isPrivate) this.#leavePromise = this.#leave();
       this.#finish({});
     }
-    await this.#left;
+    await this.#leavePromise;
   }
 
   /**
@@ -142,7 +142,7 @@ export class RemoteSubscription implements EventSource {
   }
 
   get #heldIds(): string[] {
-    return [...this.#inProgress.keys(), ...this.#unsettled];
+    return [...this.#inProgress.keys(), ...this.#acksInFlight];
   }
 
   async abandon(error: string): Promise<void> {
@@ -174,12 +174,12 @@ export class RemoteSubscription implements EventSource {
         // Report an event that is taken out of order, because the server assumes that handlers take
         // events in the order sent.
         if (isOvertaking) event.reportInProgress();
-        this.#taken();
+        this.#recordDequeue();
         return event;
       }
       if (this.#end?.error !== undefined) throw this.#end.error;
       if (this.#end !== undefined) return undefined;
-      this.#askForMore();
+      this.#requestMore();
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     }
   }
@@ -192,12 +192,12 @@ export class RemoteSubscription implements EventSource {
     for (const deliveryId of deliveryIds) this.#inProgress.get(deliveryId)?.markSettled();
   }
 
-  #taken(): void {
+  #recordDequeue(): void {
     const { clock } = this.#parts;
-    if (this.#takenAt !== undefined) return;
-    this.#takenAt = clock.monotonic();
+    if (this.#firstDequeueAt !== undefined) return;
+    this.#firstDequeueAt = clock.monotonic();
     clock.soon(() => {
-      this.#takenAt = undefined;
+      this.#firstDequeueAt = undefined;
     });
   }
 
@@ -208,11 +208,11 @@ export class RemoteSubscription implements EventSource {
    */
   async #yieldIfBlocked(): Promise<void> {
     const { clock } = this.#parts;
-    const since = this.#takenAt;
+    const since = this.#firstDequeueAt;
     if (since === undefined || clock.monotonic() - since < BLOCKED_MS) return;
     this.#blockedSince ??= since;
     // Wait two ticks, because sockets are polled between them.
-    for (let turn = 0; turn < 2; turn++) await new Promise<void>((done) => clock.soon(done));
+    for (let ticks = 0; ticks < 2; ticks++) await new Promise<void>((done) => clock.soon(done));
     this.#blockedSince = undefined;
   }
 
@@ -240,7 +240,7 @@ export class RemoteSubscription implements EventSource {
    * Raises the limit on unacknowledged events if the consumer has reached it and asks for another
    * event. Such a consumer collects events before it acknowledges them, and would otherwise stall.
    */
-  #askForMore(): void {
+  #requestMore(): void {
     const held = this.#inProgress.size;
     if (this.#request.max_buffer_size > 0 || held < this.#parts.handlers) return;
     if (held < this.#credits || this.#stream === undefined) return;
@@ -323,29 +323,29 @@ export class RemoteSubscription implements EventSource {
     const { acks, clock } = this.#parts;
     const onAnswered = (): void => {
       this.#inProgress.delete(deliveryId);
-      this.#unsettled.add(deliveryId);
+      this.#acksInFlight.add(deliveryId);
       if (this.#revokedInProgress.delete(deliveryId)) this.#sendRequest({});
     };
     const onLost = (): void => this.#revoked(deliveryId, lostReason(event));
-    const onSettled = (): boolean => this.#unsettled.delete(deliveryId);
+    const onSettled = (): boolean => this.#acksInFlight.delete(deliveryId);
     const listener = { onAnswered, onSettled, onLost };
     const receivedAt = this.#blockedSince ?? clock.monotonic();
     const parts = { acks, clock, ...listener, isReturning: this.#canResume, receivedAt };
-    const event = new RemoteEvent(delivery, { ...parts, group: this.#group });
+    const event = new RemoteEventDelivery(delivery, { ...parts, group: this.#group });
     this.#fetched.push(event, this.#isByPriority ? event.priority : 0);
     this.#wakeSoon();
   }
 
   #revoked(deliveryId: string, reason: string): void {
-    const takenAway = new CronosError("CLOSED", `Delivery was revoked: ${reason}`);
-    this.#inProgress.get(deliveryId)?.revoke(takenAway);
+    const revokedError = new CronosError("CLOSED", `Delivery was revoked: ${reason}`);
+    this.#inProgress.get(deliveryId)?.revoke(revokedError);
     if (this.#inProgress.delete(deliveryId)) {
       this.#revokedInProgress.add(deliveryId);
       this.#sendRequest({});
     }
     for (const event of this.#fetched) {
       if (event.deliveryId !== deliveryId) continue;
-      event.revoke(takenAway);
+      event.revoke(revokedError);
       // Nack a cancelled event that is still buffered. The server may assume that a handler has it,
       // and counts it as in progress until it is acked or nacked.
       if (reason === cancelledReason) event.nack().catch(() => {});
@@ -392,7 +392,7 @@ export class RemoteSubscription implements EventSource {
     if (this.#end !== undefined) return;
     this.#end = end;
     this.#retry?.cancel();
-    this.#alive.cancel();
+    this.#keepAliveTimer.cancel();
     this.#fetched.clear();
     this.#stream?.cancel();
     for (const resolve of this.#waiting.splice(0)) resolve();
@@ -401,7 +401,7 @@ export class RemoteSubscription implements EventSource {
 }
 
 /** Explains a refused lease extension. The server keeps no record of why the delivery ended. */
-function lostReason({ isLastAttempt }: RemoteEvent): string {
+function lostReason({ isLastAttempt }: RemoteEventDelivery): string {
   const next = isLastAttempt ? "is a dead letter" : "will run again";
   return (
     `Its lease ran out before it could be extended, so it ${next} unless this handler still ` +

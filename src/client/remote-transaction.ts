@@ -26,7 +26,7 @@ import { oversizedRequestMessage } from "./enveloped-call.ts";
 import { encodePublish, eventValidationError, metaWithTraceContext } from "./encode-publish.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { createTransactionDocumentSource } from "./remote-documents.ts";
-import { homeNamespace, createRemoteKeysAndMap } from "./remote-data.ts";
+import { USER_DEFAULT_NAMESPACE, createRemoteKeysAndZMapApis } from "./remote-data.ts";
 import { isNotLeaderError } from "./retries.ts";
 import { TransactionCallTracker } from "../engine/library/transaction-call-tracker.ts";
 import type {
@@ -44,18 +44,18 @@ interface Waiting {
 }
 
 /** Called with the ids of the deliveries that a transaction has acked or nacked. */
-export type OnDeliveriesSettled = (deliveryIds: readonly string[]) => void;
+export type OnDeliveriesAckedOrNacked = (deliveryIds: readonly string[]) => void;
 
 export class RemoteTransactionStream implements TransactionConnection<CoreTransaction> {
   readonly #calls: RpcClient;
   readonly #stream: ClientDuplexStream<object, object>;
-  readonly #onAnswered: OnDeliveriesSettled;
+  readonly #onAnswered: OnDeliveriesAckedOrNacked;
   readonly #clock: Clock;
   readonly #method = findRpcMethod("DataService", "Transact");
   readonly #waiting = new Fifo<Waiting>();
   #lost: CronosError | undefined;
 
-  constructor(calls: RpcClient, onAnswered: OnDeliveriesSettled, clock: Clock) {
+  constructor(calls: RpcClient, onAnswered: OnDeliveriesAckedOrNacked, clock: Clock) {
     this.#clock = clock;
     this.#calls = calls;
     this.#onAnswered = onAnswered;
@@ -168,15 +168,18 @@ function dataOver(ask: SendRequest, answered: string[], now: number): UncheckedT
   };
   return {
     now,
-    events: (namespace = homeNamespace) => {
+    events: (namespace = USER_DEFAULT_NAMESPACE) => {
       const change = async (operation: string, args: readonly DataValue[]): Promise<void> => {
         await ask(requestOf(`events.${operation}`, args, namespace));
       };
       return eventsOver(change, answered);
     },
-    keys: (namespace = homeNamespace) => createRemoteKeysAndMap(calls, namespace).keys,
-    zmap: (namespace = homeNamespace) => createRemoteKeysAndMap(calls, namespace).zmap,
-    documents: (namespace = homeNamespace) => createTransactionDocumentSource(calls, namespace),
+    keys: (namespace = USER_DEFAULT_NAMESPACE) =>
+      createRemoteKeysAndZMapApis(calls, namespace).keys,
+    zmap: (namespace = USER_DEFAULT_NAMESPACE) =>
+      createRemoteKeysAndZMapApis(calls, namespace).zmap,
+    documents: (namespace = USER_DEFAULT_NAMESPACE) =>
+      createTransactionDocumentSource(calls, namespace),
     writeSeries: async ({ database, lines, policy, precision }) => {
       await ask(requestOf("series.write", [database, lines, { policy, precision }]));
     },

@@ -34,9 +34,9 @@ export function createResumableStream<Item>(resumption: Resumption<Item>, first?
   const next = async (): Promise<IteratorResult<Item, undefined>> => {
     for (;;) {
       if (hasEnded) return end();
-      const asked = (call ??= open());
+      const currentCall = (call ??= open());
       try {
-        const { done, value } = await asked.next();
+        const { done, value } = await currentCall.next();
         return done === true || hasEnded ? end() : { done: false, value: decode(value) };
       } catch (failure) {
         if (hasEnded) return end();
@@ -49,7 +49,7 @@ export function createResumableStream<Item>(resumption: Resumption<Item>, first?
           onEnd?.();
           throw error;
         }
-        if (call === asked) call = undefined;
+        if (call === currentCall) call = undefined;
       }
     }
   };

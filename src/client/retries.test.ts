@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { dataOperations } from "../protocols/grpc/services/data-operations.ts";
-import { isReadOnlyCall, CallRetries } from "./retries.ts";
-import type { ServerChannel } from "./server-channel.ts";
+import { isReadOnlyCall, CallRetryState } from "./retries.ts";
+import type { FailoverChannel } from "./server-channel.ts";
 
 test("isReadOnlyCall() identifies the read-only data operations", () => {
   for (const [operation, { operation: row }] of dataOperations) {
@@ -30,10 +30,10 @@ for (const [service, name, expected] of calls) {
   });
 }
 
-test("CallRetries counts the time that the first attempt waited for a connection", async () => {
+test("CallRetryState counts the time that the first attempt waited for a connection", async () => {
   const clock = new SimulatedClock();
-  const channel = { waitForFailover: async () => {} } as ServerChannel;
-  const retries = new CallRetries({ channel, clock, retryMs: 30_000 });
+  const channel = { waitForFailover: async () => {} } as FailoverChannel;
+  const retries = new CallRetryState({ channel, clock, retryMs: 30_000 });
   const calledAt = clock.monotonic();
   const answers: boolean[] = [];
   for (let count = 0; count < 3; count++) {

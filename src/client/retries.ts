@@ -10,7 +10,7 @@ import { wasNotRun } from "../base/outcome.ts";
 import { fieldOf } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
 import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
-import type { ServerChannel } from "./server-channel.ts";
+import type { FailoverChannel } from "./server-channel.ts";
 
 /**
  * Returns whether the call only reads. Watches are excluded, because a retry could miss changes.
@@ -52,19 +52,19 @@ export function isNotLeaderError({ code }: CronosError): boolean {
   return code === "UNAVAILABLE" || code === "FENCED";
 }
 
-export interface CallRetriesOptions {
-  readonly channel: ServerChannel;
+export interface CallRetryOptions {
+  readonly channel: FailoverChannel;
   readonly clock: Clock;
   /** How long after its first failure a call is still retried. */
   readonly retryMs: number;
 }
 
 /** The retry state of one call. */
-export class CallRetries {
-  readonly #options: CallRetriesOptions;
+export class CallRetryState {
+  readonly #options: CallRetryOptions;
   #failedAt: number | undefined;
 
-  constructor(options: CallRetriesOptions) {
+  constructor(options: CallRetryOptions) {
     this.#options = options;
   }
 

@@ -24,19 +24,19 @@ import {
 import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import { targetOfCall } from "./call-target.ts";
-import type { CallTarget } from "./call-target.ts";
+import { routingKeyOfCall } from "./call-target.ts";
+import type { CallRoutingKey } from "./call-target.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
 import type { ClientConnection, ClientConnectionOptions } from "./client-connection.ts";
-import { addServerAddress } from "./connection-failure.ts";
-import { envelopeChannelOf } from "./envelope-channel.ts";
-import type { DirectRoutes } from "./direct-routes.ts";
+import { addAddressToConnectionError } from "./connection-failure.ts";
+import { multiplexingChannelOf } from "./envelope-channel.ts";
+import type { DirectShardRouter } from "./direct-routes.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import {
   isReadOnlyCall,
   wasRejectedWithoutEffect,
   isUnavailableError,
-  CallRetries,
+  CallRetryState,
 } from "./retries.ts";
 import { runInClientSpan, withTraceContext } from "./traced-calls.ts";
 import type { TracedRpc } from "./traced-calls.ts";
@@ -109,8 +109,8 @@ export class RpcClient {
   }
 
   /** Creates the retry state for one call that should survive the loss of its server. */
-  retries(): CallRetries {
-    return new CallRetries(this.#connection);
+  retries(): CallRetryState {
+    return new CallRetryState(this.#connection);
   }
 
   /**
@@ -175,7 +175,7 @@ export class RpcClient {
     const { channel, clock, retryMs, publishRetryMs } = this.#connection;
     const method = findRpcMethod(service, name);
     const isPublish = name.startsWith("Publish");
-    const retries = new CallRetries({
+    const retries = new CallRetryState({
       channel,
       clock,
       retryMs: isPublish ? publishRetryMs : retryMs,
@@ -189,16 +189,16 @@ export class RpcClient {
       const { client: home, address } = channel;
       const owner = target === undefined ? undefined : routes?.clientFor(target);
       const client = owner ?? home;
-      const asked = { method, request, metadata: withTraceContext(this.#metadata), signal };
+      const unaryRequest = { method, request, metadata: withTraceContext(this.#metadata), signal };
       const outcome = await (target === undefined
-        ? attemptUnaryCall(envelopeChannelOf(client), asked)
-        : this.#callCounted(client, owner ? direct(name, asked) : asked));
+        ? attemptUnaryCall(multiplexingChannelOf(client), unaryRequest)
+        : this.#callCounted(client, owner ? direct(name, unaryRequest) : unaryRequest));
       channel.recordStatus(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
       const { wasSent } = outcome;
       // Copy the status before changing it, because all calls of an exchange share the object.
       const ended = { ...outcome.failure };
-      addServerAddress(ended, address);
+      addAddressToConnectionError(ended, address);
       const failure = toServiceError(ended);
       if (signal?.aborted === true) throw signal.reason;
       const error = errorFromStatus(failure);
@@ -222,26 +222,26 @@ export class RpcClient {
   }
 
   /** The direct routes, or undefined unless the server has several shards. */
-  get #routes(): DirectRoutes | undefined {
+  get #routes(): DirectShardRouter | undefined {
     const { channel, routes } = this.#connection;
     // The server is sharded if it has sent a process token or a routing table. The token alone is
     // not enough: after a failover it is missing until the first response.
     const isSharded =
-      routes?.hasTable === true || envelopeChannelOf(channel.current).token !== undefined;
+      routes?.hasTable === true || multiplexingChannelOf(channel.current).token !== undefined;
     return isSharded && !channel.isClosed ? routes : undefined;
   }
 
-  #targetOf(rpc: string, request: object, options: CallOptions): CallTarget | undefined {
+  #targetOf(rpc: string, request: object, options: CallOptions): CallRoutingKey | undefined {
     const { topic, mayBlock = false } = options;
     if (typeof topic === "string") return ["topic", this.namespace, topic];
-    return rpc === "Call" && !mayBlock ? targetOfCall(request as DataRequest) : undefined;
+    return rpc === "Call" && !mayBlock ? routingKeyOfCall(request as DataRequest) : undefined;
   }
 
-  async #callCounted(client: Client, asked: UnaryRequest): Promise<CallOutcome> {
+  async #callCounted(client: Client, unaryRequest: UnaryRequest): Promise<CallOutcome> {
     const sent = this.#connection.routes?.sent;
     sent?.begin();
     try {
-      return await attemptUnaryCall(envelopeChannelOf(client), asked);
+      return await attemptUnaryCall(multiplexingChannelOf(client), unaryRequest);
     } finally {
       sent?.end();
     }
@@ -377,7 +377,7 @@ export class RpcClient {
     // Register this listener before the caller's, so that they see the error with the server's
     // address added.
     stream.once("error", (failure: unknown) => {
-      if (isServiceError(failure)) addServerAddress(failure, address);
+      if (isServiceError(failure)) addAddressToConnectionError(failure, address);
     });
     stream.once("metadata", () => channel.recordStatus(client, status.OK));
     stream.once("status", ({ code }: StatusObject) => {
@@ -389,8 +389,10 @@ export class RpcClient {
 }
 
 /** Returns the request for a direct connection, where DataService.Call has a different path. */
-function direct(rpc: string, asked: UnaryRequest): UnaryRequest {
-  return rpc === "Call" ? { ...asked, method: { ...asked.method, path: directCallPath } } : asked;
+function direct(rpc: string, unaryRequest: UnaryRequest): UnaryRequest {
+  return rpc === "Call"
+    ? { ...unaryRequest, method: { ...unaryRequest.method, path: directCallPath } }
+    : unaryRequest;
 }
 
 /** Returns whether a call was sent. Until then, gRPC reports the channel's target as the peer. */

@@ -4,7 +4,7 @@ import { connectivityState, status } from "@grpc/grpc-js";
 import type { Client } from "@grpc/grpc-js";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { ServerChannel } from "./server-channel.ts";
+import { FailoverChannel } from "./server-channel.ts";
 
 /** Creates a channel whose clients are in `state`, and records its actions with their times. */
 function channelTo(addresses: readonly string[], state: connectivityState) {
@@ -17,10 +17,15 @@ function channelTo(addresses: readonly string[], state: connectivityState) {
     return { getChannel, close: () => closed.push(address) } as unknown as Client;
   };
   const random = new SeededRandom(1);
-  return { channel: new ServerChannel({ addresses, open, clock, random }), clock, opened, closed };
+  return {
+    channel: new FailoverChannel({ addresses, open, clock, random }),
+    clock,
+    opened,
+    closed,
+  };
 }
 
-test("ServerChannel tries each address immediately, then backs off", async () => {
+test("FailoverChannel tries each address immediately, then backs off", async () => {
   const addresses = ["a:1", "b:1", "c:1"];
   const { channel, clock, opened } = channelTo(addresses, connectivityState.READY);
   const start = clock.monotonic();
@@ -40,7 +45,7 @@ test("ServerChannel tries each address immediately, then backs off", async () =>
   assert.ok(new Set(pauses).size > 10, "The pauses are random");
 });
 
-test("ServerChannel stays with a working server despite earlier failures", async () => {
+test("FailoverChannel stays with a working server despite earlier failures", async () => {
   const { channel, clock, opened, closed } = channelTo(["a:1", "b:1"], connectivityState.READY);
   const first = channel.client;
   channel.recordStatus(first, status.UNAVAILABLE);
@@ -56,7 +61,7 @@ test("ServerChannel stays with a working server despite earlier failures", async
   assert.throws(() => channel.client, { code: "CLOSED" });
 });
 
-test("ServerChannel gives up a connection that is not made in time", async () => {
+test("FailoverChannel gives up a connection that is not made in time", async () => {
   const { channel, clock } = channelTo(["a:1", "b:1"], connectivityState.CONNECTING);
   assert.ok(channel.client);
   await clock.advance(1_900);
@@ -66,7 +71,7 @@ test("ServerChannel gives up a connection that is not made in time", async () =>
 });
 
 for (const state of ["READY", "IDLE", "TRANSIENT_FAILURE"] as const) {
-  test(`ServerChannel keeps its client when there is one address: ${state}`, async () => {
+  test(`FailoverChannel keeps its client when there is one address: ${state}`, async () => {
     const { channel, clock, opened } = channelTo(["a:1"], connectivityState[state]);
     const { client } = channel;
     channel.recordStatus(client, status.UNAVAILABLE);
@@ -76,7 +81,7 @@ for (const state of ["READY", "IDLE", "TRANSIENT_FAILURE"] as const) {
   });
 }
 
-test("ServerChannel gives up each handshake with its only server after 10 s", async () => {
+test("FailoverChannel gives up each handshake with its only server after 10 s", async () => {
   const { channel, clock, closed } = channelTo(["a:1"], connectivityState.CONNECTING);
   for (let round = 0; round < 8; round++) {
     // A call of the previous connection fails late: that must not cut the handshake short.

@@ -29,7 +29,7 @@ const SINGLE_ADDRESS_CONNECT_MS = 10_000;
 /** The upper bound of the random pause before the next address, once all have failed. */
 const BACKOFF = { firstMs: 100, maxMs: 1_000 };
 
-export interface ServerChannelOptions {
+export interface FailoverChannelOptions {
   readonly addresses: readonly string[];
   /** Creates a client for an address. The client connects on first use. */
   readonly open: (address: string) => Client;
@@ -37,21 +37,21 @@ export interface ServerChannelOptions {
   readonly random: Random;
 }
 
-export class ServerChannel {
-  readonly #options: ServerChannelOptions;
+export class FailoverChannel {
+  readonly #options: FailoverChannelOptions;
   /** The index of the current address. */
-  #at = 0;
+  #addressIndex = 0;
   #client: Client;
   /** The number of consecutive server failures. */
   #failures = 0;
-  #moving: Promise<void> | undefined;
+  #pendingFailover: Promise<void> | undefined;
   /** The client whose connection timeout is running. */
   #connecting: Client | undefined;
   /** Whether the current client's connection attempt has timed out. */
   #isOverdue = false;
   #isClosed = false;
 
-  constructor(options: ServerChannelOptions) {
+  constructor(options: FailoverChannelOptions) {
     this.#options = options;
     this.#client = options.open(this.address);
   }
@@ -62,7 +62,7 @@ export class ServerChannel {
 
   /** The address that is currently used. */
   get address(): string {
-    return must(this.#options.addresses[this.#at]);
+    return must(this.#options.addresses[this.#addressIndex]);
   }
 
   get isClosed(): boolean {
@@ -96,12 +96,12 @@ export class ServerChannel {
   /** Fails over to the next address, unless `client` has already been replaced. */
   failOver(client: Client): void {
     if (client !== this.#client || this.#isClosed) return;
-    this.#moving ??= this.#move().finally(() => (this.#moving = undefined));
+    this.#pendingFailover ??= this.#failOver().finally(() => (this.#pendingFailover = undefined));
   }
 
   /** Resolves when the failover in progress, if any, has finished. */
   async waitForFailover(): Promise<void> {
-    await this.#moving;
+    await this.#pendingFailover;
   }
 
   /** Resolves with undefined once connected, or with the last error at `deadline`. */
@@ -114,7 +114,7 @@ export class ServerChannel {
       const failure = isOnly ? await waitForReady(client, until) : await tryConnect(client, until);
       if (failure === undefined || clock.now() >= deadline || this.#isClosed) return failure;
       this.failOver(client);
-      await this.#moving;
+      await this.#pendingFailover;
     }
   }
 
@@ -130,7 +130,7 @@ export class ServerChannel {
     return backoffMs({ firstMs: CONNECT_MS_MIN, maxMs: CONNECT_MS_MAX }, rounds);
   }
 
-  async #move(): Promise<void> {
+  async #failOver(): Promise<void> {
     const { addresses, open, clock, random } = this.#options;
     const further = ++this.#failures - addresses.length;
     if (further >= 0) await sleep(clock, backoffMs(BACKOFF, further) * (0.5 + random.next() / 2));
@@ -138,7 +138,7 @@ export class ServerChannel {
     const isStalled = this.#isOverdue && stateOf(left) === connectivityState.CONNECTING;
     this.#isOverdue = false;
     if (this.#isClosed || (addresses.length === 1 && !isStalled)) return;
-    this.#at = (this.#at + 1) % addresses.length;
+    this.#addressIndex = (this.#addressIndex + 1) % addresses.length;
     this.#client = open(this.address);
     // Calls in progress on the old client continue. Calls that await its connection fail as unsent.
     left.close();

@@ -2,12 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeProcesses } from "../../test/support/fake-processes.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { ShardConnections, PROCESS_SEARCH_RETRY_MS } from "./shard-connections.ts";
+import { ShardConnectionPool, SHARD_DISCOVERY_RETRY_MS } from "./shard-connections.ts";
 
 function connections(tokens: Readonly<Record<string, readonly string[]>>) {
   const clock = new SimulatedClock();
   const fake = fakeProcesses(tokens);
-  return { ...fake, clock, owners: new ShardConnections({ ...fake, clock, addresses: ["proxy"] }) };
+  return {
+    ...fake,
+    clock,
+    owners: new ShardConnectionPool({ ...fake, clock, addresses: ["proxy"] }),
+  };
 }
 
 test("search() finds a process at its node, or else at the given addresses", async () => {
@@ -27,7 +31,7 @@ test("search() gives up on a process, and pauses before it tries again", async (
   for (const [pauseMs, count] of [
     [0, 8],
     [1_000, 8],
-    [PROCESS_SEARCH_RETRY_MS, 16],
+    [SHARD_DISCOVERY_RETRY_MS, 16],
   ] as const) {
     await clock.advance(pauseMs);
     await owners.search([{ token: "b" }], 2);

@@ -8,7 +8,7 @@
 import type { Client } from "@grpc/grpc-js";
 import type { ShardProcess } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
-import { envelopeChannelOf } from "./envelope-channel.ts";
+import { multiplexingChannelOf } from "./envelope-channel.ts";
 
 const CONNECT_MS_MAX = 1_000;
 /**
@@ -17,31 +17,31 @@ const CONNECT_MS_MAX = 1_000;
  */
 const TRIES_PER_SHARD = 4;
 /** The delay before searching again for a process that was not found. */
-export const PROCESS_SEARCH_RETRY_MS = 30_000;
+export const SHARD_DISCOVERY_RETRY_MS = 30_000;
 /** The grace period for calls in progress on a connection that is no longer needed. */
 const RETIRE_MS = 2_000;
 
-export interface ShardConnectionsDependencies {
+export interface ShardConnectionPoolDependencies {
   readonly clock: Clock;
   /** The addresses that were passed to connect(). */
   readonly addresses: readonly string[];
   readonly open: (address: string) => Client;
 }
 
-export class ShardConnections {
-  readonly #parts: ShardConnectionsDependencies;
+export class ShardConnectionPool {
+  readonly #parts: ShardConnectionPoolDependencies;
   /** The open connections, keyed by process token. */
   readonly #clients = new Map<string, Client>();
   readonly #missedAt = new Map<string, number>();
   #connecting: AbortController | undefined;
   #isClosed = false;
 
-  constructor(parts: ShardConnectionsDependencies) {
+  constructor(parts: ShardConnectionPoolDependencies) {
     this.#parts = parts;
   }
 
   get areInUse(): boolean {
-    return [...this.#clients.values()].some((client) => envelopeChannelOf(client).isInUse);
+    return [...this.#clients.values()].some((client) => multiplexingChannelOf(client).isInUse);
   }
 
   get(token: string): Client | undefined {
@@ -52,7 +52,7 @@ export class ShardConnections {
   keepOnly(tokens: ReadonlySet<string>): void {
     for (const token of this.#missedAt.keys()) if (!tokens.has(token)) this.#missedAt.delete(token);
     for (const [token, client] of this.#clients) {
-      const channel = envelopeChannelOf(client);
+      const channel = multiplexingChannelOf(client);
       if (tokens.has(token) && channel.isReady && channel.token === token) continue;
       this.#clients.delete(token);
       client.close();
@@ -69,11 +69,11 @@ export class ShardConnections {
     const missing = new Map<string, string | undefined>();
     for (const { token, address } of wanted) {
       const isDue =
-        (this.#missedAt.get(token) ?? -Infinity) + PROCESS_SEARCH_RETRY_MS <= clock.monotonic();
+        (this.#missedAt.get(token) ?? -Infinity) + SHARD_DISCOVERY_RETRY_MS <= clock.monotonic();
       if (isDue && !this.#clients.has(token)) missing.set(token, address);
     }
-    const tryAt = async (address: string, goesOn: () => boolean): Promise<void> => {
-      for (let left = TRIES_PER_SHARD * shardCount; left > 0 && goesOn(); left--) {
+    const tryAt = async (address: string, shouldContinue: () => boolean): Promise<void> => {
+      for (let left = TRIES_PER_SHARD * shardCount; left > 0 && shouldContinue(); left--) {
         if (this.#isClosed || !(await this.#connect(address, missing).catch(() => false))) return;
       }
     };
@@ -100,10 +100,10 @@ export class ShardConnections {
     const client = this.#parts.open(address);
     const connecting = (this.#connecting = new AbortController());
     const timeout = this.#parts.clock.after(CONNECT_MS_MAX, () => connecting.abort());
-    await envelopeChannelOf(client).identify(connecting.signal);
+    await multiplexingChannelOf(client).identify(connecting.signal);
     timeout.cancel();
     this.#connecting = undefined;
-    const { token = "" } = envelopeChannelOf(client);
+    const { token = "" } = multiplexingChannelOf(client);
     if (!this.#isClosed && missing.delete(token)) this.#clients.set(token, client);
     else client.close();
     return token !== "";

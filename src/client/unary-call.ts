@@ -7,7 +7,7 @@ import { status } from "@grpc/grpc-js";
 import type { Metadata, StatusObject } from "@grpc/grpc-js";
 import { toCronosError } from "../base/errors.ts";
 import type { RpcMethod } from "../protocols/grpc/messages/proto-file.ts";
-import type { EnvelopeChannel } from "./envelope-channel.ts";
+import type { MultiplexingChannel } from "./envelope-channel.ts";
 
 export interface UnaryRequest {
   readonly method: RpcMethod;
@@ -23,10 +23,10 @@ export type CallOutcome =
   | { readonly failure: StatusObject; readonly wasSent: boolean };
 
 export function attemptUnaryCall(
-  channel: EnvelopeChannel,
-  asked: UnaryRequest,
+  channel: MultiplexingChannel,
+  unaryRequest: UnaryRequest,
 ): Promise<CallOutcome> {
-  const { method, request, metadata, signal } = asked;
+  const { method, request, metadata, signal } = unaryRequest;
   const bytes = Buffer.isBuffer(request) ? request : method.requestSerialize(request);
   const call = channel.createCall(method.path);
   const abort = (): void => call.cancelWithStatus(status.CANCELLED, "Cancelled on client");

@@ -9,7 +9,7 @@ import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { isUnavailableError } from "./retries.ts";
 
-export async function watchMap(
+export async function waitForZMapKeyChange(
   calls: Pick<RpcClient, "call"> & Partial<Pick<RpcClient, "retryMs">>,
   { namespace, key }: { readonly namespace: string; readonly key: Uint8Array },
   signal: AbortSignal | undefined,

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { diagnoseBrokers, natsVersionProblem } from "./broker-findings.ts";
-import type { BrokerServer, StreamCopies } from "./broker-findings.ts";
+import { diagnoseBrokers, unsupportedNatsVersionReason } from "./broker-findings.ts";
+import type { BrokerServerStatus, StreamReplicationStatus } from "./broker-findings.ts";
 
-function server(name: string, version = "2.15.1", payloadBytesMax = 8_388_608): BrokerServer {
+function server(name: string, version = "2.15.1", payloadBytesMax = 8_388_608): BrokerServerStatus {
   return { address: `${name}:4222`, says: { name, version, payloadBytesMax }, syncsAlways: true };
 }
 
-function stream(...copies: readonly ("current" | "behind" | "offline")[]): StreamCopies {
+function stream(...copies: readonly ("current" | "behind" | "offline")[]): StreamReplicationStatus {
   const named = copies.map((state, at) => ({ server: `abc`.charAt(at), state }));
   return { stream: "log", wanted: copies.length, copies: named };
 }
@@ -20,13 +20,13 @@ test("diagnoseBrokers() is empty for three new servers", () => {
 });
 
 test("diagnoseBrokers() names effect and remedy of each weakness", () => {
-  const [a, b, c] = servers as [BrokerServer, BrokerServer, BrokerServer];
-  const away: BrokerServer = { address: "c:4222", says: undefined, problem: "refused" };
+  const [a, b, c] = servers as [BrokerServerStatus, BrokerServerStatus, BrokerServerStatus];
+  const away: BrokerServerStatus = { address: "c:4222", says: undefined, problem: "refused" };
   const small = server("b", "2.15.0", 1_048_576);
   const one = [stream("current")];
   const offline = [stream("current", "current", "offline")];
   const late = [stream("current", "current", "behind")];
-  const second = (changed: Partial<StreamCopies>) => {
+  const second = (changed: Partial<StreamReplicationStatus>) => {
     const whole = stream("current", "current", "current");
     return [whole, { ...whole, stream: "log-1", ...changed }];
   };
@@ -60,13 +60,13 @@ test("diagnoseBrokers() names effect and remedy of each weakness", () => {
   }
 });
 
-test("natsVersionProblem() accepts 2.9 and newer, and custom builds", () => {
+test("unsupportedNatsVersionReason() accepts 2.9 and newer, and custom builds", () => {
   for (const version of ["2.9.0", "2.9.10", "2.10.1", "3.0.0", "2.12.0-beta.1", "dev"]) {
-    assert.equal(natsVersionProblem(version), undefined, version);
+    assert.equal(unsupportedNatsVersionReason(version), undefined, version);
   }
   for (const version of ["2.8.4", "1.4.1"]) {
     assert.match(
-      natsVersionProblem(version) ?? "",
+      unsupportedNatsVersionReason(version) ?? "",
       /is too old for the log: install 2\.9 or newer/,
     );
   }

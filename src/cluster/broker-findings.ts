@@ -8,12 +8,12 @@ import { LOG_RETAINED_BYTES_MAX } from "../shard/flusher.ts";
 /** The state of the NATS servers as one node observes it. */
 export interface ObservedBrokerState {
   /** The servers, in the order of --cluster. */
-  readonly servers: readonly BrokerServer[];
+  readonly servers: readonly BrokerServerStatus[];
   /** The streams of each shard, starting with its log and its lease. */
-  readonly streams: readonly StreamCopies[];
+  readonly streams: readonly StreamReplicationStatus[];
 }
 
-export interface BrokerServer {
+export interface BrokerServerStatus {
   /** The address from --cluster, without user and password. */
   readonly address: string;
   /** The information that the server reports about itself, or undefined if it is unreachable. */
@@ -36,7 +36,7 @@ export interface BrokerServerInfo {
   readonly payloadBytesMax: number;
 }
 
-export interface StreamCopies {
+export interface StreamReplicationStatus {
   readonly stream: string;
   /** The number of copies that the stream should have. */
   readonly wanted: number;
@@ -48,10 +48,10 @@ export interface StreamCopies {
    * The copies, starting with the stream leader's. Only that leader knows them, so the list is
    * empty without one.
    */
-  readonly copies: readonly StreamCopy[];
+  readonly copies: readonly StreamReplicaStatus[];
 }
 
-export interface StreamCopy {
+export interface StreamReplicaStatus {
   /** The name of the server that stores the copy. */
   readonly server: string;
   readonly state: "current" | "behind" | "offline";
@@ -62,7 +62,7 @@ export interface StreamCopy {
   readonly lastSequence?: number;
 }
 
-export interface BrokerFinding {
+export interface BrokerDiagnostic {
   readonly kind:
     | "old version"
     | "unsafe version"
@@ -96,7 +96,7 @@ const PAYLOAD_WANTED = 8_000_000;
 
 export const natsDownloadUrl = "https://github.com/nats-io/nats-server/releases";
 
-export function diagnoseBrokers(facts: ObservedBrokerState): readonly BrokerFinding[] {
+export function diagnoseBrokers(facts: ObservedBrokerState): readonly BrokerDiagnostic[] {
   const finders = [
     streamsLost,
     oldVersion,
@@ -123,7 +123,7 @@ export function streamReplicaCount(servers: readonly unknown[]): number {
 }
 
 /** Returns the reason why this NATS version cannot store the log, or undefined if it can. */
-export function natsVersionProblem(version: string): string | undefined {
+export function unsupportedNatsVersionReason(version: string): string | undefined {
   if (!isOlder(version, VERSION_MIN)) return undefined;
   const wanted = VERSION_MIN.join(".");
   return `nats-server ${version} is too old for the log: install ${wanted} or newer everywhere`;
@@ -140,21 +140,21 @@ export function natsVersionWarning(version: string): string | undefined {
   );
 }
 
-function unsafeVersion({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+function unsafeVersion({ servers }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const risks = servers.map(({ says }) => says && natsVersionWarning(says.version));
   const text = risks.find((risk) => risk !== undefined);
   return text === undefined ? undefined : { kind: "unsafe version", text };
 }
 
-function oldVersion({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+function oldVersion({ servers }: ObservedBrokerState): BrokerDiagnostic | undefined {
   for (const { address, says } of servers) {
-    const problem = says && natsVersionProblem(says.version);
+    const problem = says && unsupportedNatsVersionReason(says.version);
     if (problem !== undefined) return { kind: "old version", text: `${address}: ${problem}` };
   }
   return undefined;
 }
 
-function fewCopies({ streams }: ObservedBrokerState): BrokerFinding | undefined {
+function fewCopies({ streams }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const few = streams.filter(({ copies, wanted }) => {
     return copies.length > 0 && Math.min(copies.length, wanted) < COPIES_WANTED;
   });
@@ -182,7 +182,7 @@ function formerServers({ servers, streams }: ObservedBrokerState): string[] {
   return [...new Set(stale.map(({ server }) => server))].filter((name) => !names.includes(name));
 }
 
-function strandedCopies(facts: ObservedBrokerState): BrokerFinding | undefined {
+function strandedCopies(facts: ObservedBrokerState): BrokerDiagnostic | undefined {
   const former = formerServers(facts).join(", ");
   if (former === "") return undefined;
   return {
@@ -194,21 +194,21 @@ function strandedCopies(facts: ObservedBrokerState): BrokerFinding | undefined {
   };
 }
 
-function unreachableServers(facts: ObservedBrokerState): BrokerFinding | undefined {
+function unreachableServers(facts: ObservedBrokerState): BrokerDiagnostic | undefined {
   const { servers, streams } = facts;
   const explained = explainedServers(facts);
-  const away = servers.filter(({ says }) => says === undefined);
+  const unreachable = servers.filter(({ says }) => says === undefined);
   const copies = streams.flatMap((stream) => stream.copies);
   const offline = copies.filter(({ server, state }) => {
     return state === "offline" && !explained.includes(server);
   });
-  const names = away.map(({ address, problem }) => `${address} (${problem ?? ""})`);
+  const names = unreachable.map(({ address, problem }) => `${address} (${problem ?? ""})`);
   // Offline copies have a server name but no address. Report them only if all addresses are
   // reachable, so that no server is listed twice.
   if (names.length === 0) names.push(...new Set(offline.map(({ server }) => server)));
   if (names.length === 0) return undefined;
   const advice =
-    2 * away.length >= servers.length
+    2 * unreachable.length >= servers.length
       ? "the database needs more than half of the servers. Start them. If they run, this " +
         "machine is cut off from them: ask another node"
       : "when one more stops, the database does, too. Start it, or correct its address in " +
@@ -217,7 +217,7 @@ function unreachableServers(facts: ObservedBrokerState): BrokerFinding | undefin
   return { kind: "server away", text };
 }
 
-function serversCutOff({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+function serversCutOff({ servers }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const addresses = servers.filter(({ isCutOff }) => isCutOff).map(({ address }) => address);
   if (addresses.length === 0) return undefined;
   return {
@@ -228,12 +228,12 @@ function serversCutOff({ servers }: ObservedBrokerState): BrokerFinding | undefi
   };
 }
 
-function streamsLost({ streams }: ObservedBrokerState): BrokerFinding | undefined {
+function streamsLost({ streams }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const names = streams.filter(({ isMissing }) => isMissing).map(({ stream }) => stream);
   return names.length === 0 ? undefined : { kind: "streams lost", text: missingStreamsText(names) };
 }
 
-function noLeader({ streams }: ObservedBrokerState): BrokerFinding | undefined {
+function noLeader({ streams }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const leaderless = streams.filter(({ copies, isMissing }) => copies.length === 0 && !isMissing);
   const names = leaderless.map(({ stream }) => stream);
   if (names.length === 0) return undefined;
@@ -253,7 +253,7 @@ function explainedServers(facts: ObservedBrokerState): string[] {
 }
 
 /** Reports working servers that lag behind. Stopped and cut-off servers have their own findings. */
-function laggingCopies({ servers, streams }: ObservedBrokerState): BrokerFinding | undefined {
+function laggingCopies({ servers, streams }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const working = servers.flatMap(({ says, isCutOff }) => (says && !isCutOff ? says.name : []));
   const copies = streams.flatMap((stream) => stream.copies);
   const late = copies.filter(({ server, state }) => state === "behind" && working.includes(server));
@@ -267,7 +267,7 @@ function laggingCopies({ servers, streams }: ObservedBrokerState): BrokerFinding
   };
 }
 
-function smallMessages({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+function smallMessages({ servers }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const small = servers.filter(({ says }) => says && says.payloadBytesMax < PAYLOAD_WANTED);
   if (small.length === 0) return undefined;
   const bytes = Math.min(...small.map(({ says }) => says?.payloadBytesMax ?? 0));
@@ -280,7 +280,7 @@ function smallMessages({ servers }: ObservedBrokerState): BrokerFinding | undefi
   };
 }
 
-function smallLog({ streams }: ObservedBrokerState): BrokerFinding | undefined {
+function smallLog({ streams }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const log = streams.find(({ stream, bytesMax = Infinity }) => {
     return !stream.endsWith("-lease") && bytesMax <= LOG_RETAINED_BYTES_MAX;
   });
@@ -294,7 +294,7 @@ function smallLog({ streams }: ObservedBrokerState): BrokerFinding | undefined {
   };
 }
 
-function lateSync({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+function lateSync({ servers }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const old = servers.find(({ says }) => {
     return (
       says && isOlder(says.version, VERSION_SYNCS) && natsVersionWarning(says.version) === undefined
@@ -311,7 +311,7 @@ function lateSync({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   };
 }
 
-function syncOff({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+function syncOff({ servers }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const addresses = ableToSync(servers, false);
   if (addresses === "") return undefined;
   return {
@@ -323,7 +323,7 @@ function syncOff({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   };
 }
 
-function syncNotVerified({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+function syncNotVerified({ servers }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const addresses = ableToSync(servers, undefined);
   if (addresses === "") return undefined;
   return {
@@ -339,7 +339,7 @@ function syncNotVerified({ servers }: ObservedBrokerState): BrokerFinding | unde
  * Returns the addresses of the servers whose version supports syncing and whose `syncsAlways`
  * equals `known`.
  */
-function ableToSync(servers: readonly BrokerServer[], known: false | undefined): string {
+function ableToSync(servers: readonly BrokerServerStatus[], known: false | undefined): string {
   const able = servers.filter(({ says }) => says && !isOlder(says.version, VERSION_SYNCS));
   const chosen = able.filter(({ syncsAlways }) => syncsAlways === known);
   return chosen.map(({ address }) => address).join(", ");

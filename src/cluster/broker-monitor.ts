@@ -30,7 +30,7 @@ interface Varz {
 }
 
 /** Returns undefined if no NATS server responds at the URL. */
-export async function readMonitoringPort(
+export async function fetchNatsMonitorStatus(
   url: string,
   timeoutMs: number,
 ): Promise<MonitoredServer | undefined> {
@@ -47,7 +47,7 @@ export async function readMonitoringPort(
 }
 
 /** Returns the unused part of the server's `max_file_store`, or Infinity if that is unknown. */
-export async function readFreeBytes(url: string, timeoutMs: number): Promise<number> {
+export async function fetchNatsFreeStorageBytes(url: string, timeoutMs: number): Promise<number> {
   const jsz = (await readJson(`${url}/jsz`, timeoutMs)) as Jsz | undefined;
   const limit = jsz?.config?.max_storage;
   const used = jsz?.storage;
@@ -59,7 +59,10 @@ export async function readFreeBytes(url: string, timeoutMs: number): Promise<num
  * Returns the last sequence of the server's copy of a stream. Returns undefined if it has no copy,
  * or if several accounts have a stream of this name.
  */
-export function lastSequenceAt(server: MonitoredServer, stream: string): number | undefined {
+export function lastStreamSequenceOnServer(
+  server: MonitoredServer,
+  stream: string,
+): number | undefined {
   const copies = server.streams.filter(({ name }) => name === stream);
   return copies.length === 1 ? copies[0]?.state?.last_seq : undefined;
 }

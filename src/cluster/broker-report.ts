@@ -16,12 +16,12 @@ import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import { diagnoseBrokers, streamReplicaCount } from "./broker-findings.ts";
 import type {
   ObservedBrokerState,
-  BrokerFinding,
-  BrokerServer,
-  StreamCopies,
-  StreamCopy,
+  BrokerDiagnostic,
+  BrokerServerStatus,
+  StreamReplicationStatus,
+  StreamReplicaStatus,
 } from "./broker-findings.ts";
-import { lastSequenceAt, readMonitoringPort } from "./broker-monitor.ts";
+import { lastStreamSequenceOnServer, fetchNatsMonitorStatus } from "./broker-monitor.ts";
 import { majorityView, haveSameLeader, readStreamView } from "./stream-views.ts";
 import type { StreamView } from "./stream-views.ts";
 
@@ -34,10 +34,10 @@ const REPORT_TIMEOUTS = 5;
 /** The observed state of the NATS servers, and the problems found in it. */
 export interface BrokerReport extends ObservedBrokerState {
   /** The problems, most serious first. The list is empty if there are none. */
-  readonly findings: readonly BrokerFinding[];
+  readonly findings: readonly BrokerDiagnostic[];
 }
 
-export interface BrokerOptions extends NatsOptions {
+export interface BrokerConnectionOptions extends NatsOptions {
   /** The server addresses from --cluster. */
   readonly servers: readonly string[];
   /** The name of this shard's log. */
@@ -51,7 +51,7 @@ export interface BrokerOptions extends NatsOptions {
 }
 
 /** The names of the logs of all shards. */
-export function shardLogNames({ shard, shardCount }: BrokerOptions): string[] {
+export function shardLogNames({ shard, shardCount }: BrokerConnectionOptions): string[] {
   const numbers = Array.from({ length: shardCount?.() ?? 0 }, (_, number) => String(number));
   return [...new Set([...numbers, shard])];
 }
@@ -62,25 +62,27 @@ export function shardLogNames({ shard, shardCount }: BrokerOptions): string[] {
  */
 export async function collectBrokerReport(
   connection: NatsConnection,
-  place: BrokerOptions,
+  brokerOptions: BrokerConnectionOptions,
 ): Promise<BrokerReport> {
-  const { servers: addresses, monitors = [], timeoutMs = NATS_REQUEST_TIMEOUT_MS } = place;
+  const { servers: addresses, monitors = [], timeoutMs = NATS_REQUEST_TIMEOUT_MS } = brokerOptions;
   const waitMs = REPORT_TIMEOUTS * timeoutMs;
-  const names = shardLogNames(place)
+  const names = shardLogNames(brokerOptions)
     .flatMap((shard) => [shard, `${shard}-lease`, `${shard}-parts`])
-    .map((name) => streamNameOf(name, place));
+    .map((name) => streamNameOf(name, brokerOptions));
   const readViews: ReadViews = (over) => {
     return Promise.all(names.map((name) => readStreamView(over, name, waitMs)));
   };
   const [asked, monitored] = await Promise.all([
-    Promise.all(addresses.map((address) => askServer([address, ...addresses], place, readViews))),
-    Promise.all(monitors.map((url) => readMonitoringPort(url, waitMs))),
+    Promise.all(
+      addresses.map((address) => askServer([address, ...addresses], brokerOptions, readViews)),
+    ),
+    Promise.all(monitors.map((url) => fetchNatsMonitorStatus(url, waitMs))),
   ]);
   const answers = asked.map(({ views }) => views).filter((views) => views !== undefined);
   if (answers.length === 0) answers.push(await readViews(connection));
   const agreed = names.map((_, at) => majorityView(answers.map((views) => views[at])));
   const led = agreed.map((view) => (view?.isMissing ? undefined : view));
-  const servers = asked.map(({ views, ...server }): BrokerServer => {
+  const servers = asked.map(({ views, ...server }): BrokerServerStatus => {
     const seen = monitored.find((each) => each?.name === server.says?.name);
     const agrees = views?.some((view, at) => haveSameLeader(view, led[at]));
     const isCutOff = agrees === false && led.some((view) => view !== undefined);
@@ -88,7 +90,7 @@ export async function collectBrokerReport(
   });
   // Use the sequences from the monitoring ports. A stream's leader knows only its own sequence, and
   // may report a stalled copy as current.
-  const streams = names.flatMap((stream, at): StreamCopies | [] => {
+  const streams = names.flatMap((stream, at): StreamReplicationStatus | [] => {
     // Leave out a missing "-parts" stream, because it is created only with the first large record.
     if (stream.endsWith("-parts") && led[at] === undefined) return [];
     const view = led[at] ?? {
@@ -97,9 +99,9 @@ export async function collectBrokerReport(
       wanted: streamReplicaCount(addresses),
       copies: [],
     };
-    const copies = view.copies.map((copy): StreamCopy => {
+    const copies = view.copies.map((copy): StreamReplicaStatus => {
       const seen = monitored.find((server) => server?.name === copy.server);
-      const lastSequence = seen && lastSequenceAt(seen, stream);
+      const lastSequence = seen && lastStreamSequenceOnServer(seen, stream);
       return lastSequence === undefined ? copy : { ...copy, lastSequence };
     });
     return { ...view, copies };
@@ -114,7 +116,7 @@ async function askServer(
   servers: readonly [string, ...string[]],
   options: NatsOptions,
   readViews: ReadViews,
-): Promise<BrokerServer & { readonly views?: readonly StreamView[] }> {
+): Promise<BrokerServerStatus & { readonly views?: readonly StreamView[] }> {
   const address = redactNatsAddress(servers[0]);
   try {
     const connection = await connectNatsServer(servers, options);

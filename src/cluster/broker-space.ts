@@ -18,9 +18,9 @@ import { streamNameOf, logSubjectOf } from "../log/jetstream/stream-config.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { LOG_RETAINED_BYTES_MAX } from "../shard/flusher.ts";
-import { readFreeBytes } from "./broker-monitor.ts";
+import { fetchNatsFreeStorageBytes } from "./broker-monitor.ts";
 import { shardLogNames } from "./broker-report.ts";
-import type { BrokerOptions } from "./broker-report.ts";
+import type { BrokerConnectionOptions } from "./broker-report.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import { probeFreeBytes } from "./probe-storage.ts";
 
@@ -42,7 +42,7 @@ interface ProbeResult {
   readonly untilBytes: number;
 }
 
-export interface BrokerSpace {
+export interface BrokerStorageMonitor {
   /** How much the log can grow until the nearest known limit; Infinity if none is known. */
   freeBytes(): Promise<number>;
   /** The size of the logs of all other shards. */
@@ -55,11 +55,11 @@ export interface BrokerSpace {
   onFull(listener: (logsBytes: number) => void): void;
 }
 
-export class NatsBrokerSpace implements BrokerSpace {
+export class NatsStorageMonitor implements BrokerStorageMonitor {
   readonly #connection: NatsConnection;
-  readonly #options: BrokerOptions;
+  readonly #options: BrokerConnectionOptions;
   readonly #timeoutMs: number;
-  readonly #everyShard: NatsPeers;
+  readonly #allShardPeers: NatsPeers;
   /**
    * Whether access to the account's limits was denied. The request is not repeated, because the
    * servers log each denial.
@@ -71,14 +71,14 @@ export class NatsBrokerSpace implements BrokerSpace {
 
   constructor(
     connection: NatsConnection,
-    place: BrokerOptions & { readonly node: string },
+    brokerOptions: BrokerConnectionOptions & { readonly node: string },
     warn?: (message: string) => void,
   ) {
     this.#warn = warn;
     this.#connection = connection;
-    this.#options = place;
-    this.#timeoutMs = place.timeoutMs ?? NATS_REQUEST_TIMEOUT_MS;
-    this.#everyShard = new NatsPeers(connection, { ...place, shard: "full" });
+    this.#options = brokerOptions;
+    this.#timeoutMs = brokerOptions.timeoutMs ?? NATS_REQUEST_TIMEOUT_MS;
+    this.#allShardPeers = new NatsPeers(connection, { ...brokerOptions, shard: "full" });
   }
 
   async freeBytes(): Promise<number> {
@@ -86,7 +86,7 @@ export class NatsBrokerSpace implements BrokerSpace {
     const { config, state } = await this.#streamOf(shard);
     const [inAccount, ...monitored] = await Promise.all([
       this.#freeInAccount(config.num_replicas),
-      ...monitors.map((url) => readFreeBytes(url, this.#timeoutMs)),
+      ...monitors.map((url) => fetchNatsFreeStorageBytes(url, this.#timeoutMs)),
     ]);
     const known = Math.min(inAccount, ...monitored);
     // Skip probing for free space if the stream has max_bytes, because the servers reserve that
@@ -103,12 +103,12 @@ export class NatsBrokerSpace implements BrokerSpace {
   }
 
   reportFull(logsBytes: number): void {
-    this.#everyShard.broadcast(Buffer.from(String(logsBytes)));
+    this.#allShardPeers.broadcast(Buffer.from(String(logsBytes)));
   }
 
   onFull(listener: (logsBytes: number) => void): void {
-    this.#everyShard.onBroadcast((news) => {
-      const logsBytes = Number(news.toString());
+    this.#allShardPeers.onBroadcast((payload) => {
+      const logsBytes = Number(payload.toString());
       if (Number.isSafeInteger(logsBytes)) listener(logsBytes);
     });
   }
@@ -139,12 +139,16 @@ export class NatsBrokerSpace implements BrokerSpace {
   }
 
   async #probe(logsBytes: number, hasAccountLimit: boolean): Promise<ProbeResult> {
-    const place = this.#options;
+    const brokerOptions = this.#options;
     const { streams } = await this.#manager();
-    const room = `${place.shard}-room`;
-    const probe = { streams, name: streamNameOf(room, place), subject: logSubjectOf(room, place) };
+    const probeLogName = `${brokerOptions.shard}-room`;
+    const probe = {
+      streams,
+      name: streamNameOf(probeLogName, brokerOptions),
+      subject: logSubjectOf(probeLogName, brokerOptions),
+    };
     const enoughBytes =
-      2 * Math.max(LOG_RETAINED_BYTES_MAX * shardLogNames(place).length, logsBytes);
+      2 * Math.max(LOG_RETAINED_BYTES_MAX * shardLogNames(brokerOptions).length, logsBytes);
     const freeBytes = await probeFreeBytes(probe, enoughBytes);
     if (freeBytes === undefined) {
       if (!hasAccountLimit) this.#warn?.(unknownLimit);

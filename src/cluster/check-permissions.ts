@@ -42,10 +42,13 @@ interface Probe {
 /** Throws INVALID_ARGUMENT if the node cannot work, and warns of other missing permissions. */
 export async function checkNatsPermissions(
   connection: NatsConnection,
-  place: NatsPeersOptions,
+  peerOptions: NatsPeersOptions,
   warn?: (message: string) => void,
 ): Promise<void> {
-  const probes = [...nodeProbes(place), ...streamProbes(place, connection.info?.version ?? "")];
+  const probes = [
+    ...nodeProbes(peerOptions),
+    ...streamProbes(peerOptions, connection.info?.version ?? ""),
+  ];
   const denied = await deniedOf(connection, probes);
   if (denied.length === 0) return;
   const missing = denied.map(({ operation, subject }) => {
@@ -61,14 +64,19 @@ export async function checkNatsPermissions(
  * Returns the probes for messages between nodes. Publishing a heartbeat is not probed, because
  * every node would receive it, and the first real heartbeat follows shortly.
  */
-function nodeProbes(place: NatsPeersOptions): Probe[] {
-  const news = heartbeatSubjectOf(place);
-  const inbox = createInbox(inboxPrefixOf(place));
-  const own = [news, `${news}.${place.node}`, `${news}.${place.node}.streams`, `${inbox}.*`];
+function nodeProbes(peerOptions: NatsPeersOptions): Probe[] {
+  const heartbeatSubject = heartbeatSubjectOf(peerOptions);
+  const inbox = createInbox(inboxPrefixOf(peerOptions));
+  const own = [
+    heartbeatSubject,
+    `${heartbeatSubject}.${peerOptions.node}`,
+    `${heartbeatSubject}.${peerOptions.node}.streams`,
+    `${inbox}.*`,
+  ];
   return [
     ...own.map((subject): Probe => ({ operation: "subscription", subject })),
-    { operation: "publish", subject: `${news}.${probeName}` },
-    { operation: "publish", subject: `${news}.${probeName}.streams` },
+    { operation: "publish", subject: `${heartbeatSubject}.${probeName}` },
+    { operation: "publish", subject: `${heartbeatSubject}.${probeName}.streams` },
     // This probe is optional, because the NATS permission `allow_responses` denies it but permits
     // real replies.
     { operation: "publish", subject: `${inbox}.${probeName}`, isOptional: true },
@@ -80,15 +88,15 @@ function nodeProbes(place: NatsPeersOptions): Probe[] {
  * missing stream and then fails visibly. STREAM.PURGE must never be probed: nats-server 2.15
  * empties the stream even for an invalid request.
  */
-function streamProbes(place: NatsPeersOptions, version: string): Probe[] {
-  const shards = [place.shard, `${place.shard}-lease`];
-  const streams = shards.map((shard) => streamNameOf(shard, place));
-  const log = streamNameOf(place.shard, place);
+function streamProbes(peerOptions: NatsPeersOptions, version: string): Probe[] {
+  const shards = [peerOptions.shard, `${peerOptions.shard}-lease`];
+  const streams = shards.map((shard) => streamNameOf(shard, peerOptions));
+  const log = streamNameOf(peerOptions.shard, peerOptions);
   const needed = [
     // Do not probe appends on nats-server 2.9. It replicates a message before rejecting it, and its
     // copies diverge easily.
     ...(natsVersionWarning(version) === undefined
-      ? shards.map((shard) => logSubjectOf(shard, place))
+      ? shards.map((shard) => logSubjectOf(shard, peerOptions))
       : []),
     ...streams.map((stream) => `$JS.API.STREAM.INFO.${stream}`),
     ...streams.map((stream) => `$JS.API.STREAM.MSG.GET.${stream}`),

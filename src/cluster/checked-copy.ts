@@ -5,13 +5,13 @@
 import { CronosError } from "../base/errors.ts";
 import { streamHasRecord } from "../log/jetstream/local-history.ts";
 import type { RecordIdentity } from "../log/jetstream/local-history.ts";
-import { initialCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
-import type { CopyProgress } from "./copy-rows.ts";
+import { initialRowCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
+import type { RowCopyProgress } from "./copy-rows.ts";
 import type { NodeHistory } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import { newestRecordOfPage } from "./row-pages.ts";
 
-export interface RowCopySources {
+export interface RowCopyPeerSelector {
   /** Returns the node to ask for the next page. Throws if there is none. */
   next(): string;
   /**
@@ -29,8 +29,8 @@ type CopyDependencies = Pick<ClusterNodeOptions, "base" | "copyPlace" | "peers" 
 export async function copyVerifiedRows(
   { base, copyPlace, peers, log, clock }: CopyDependencies,
   history: NodeHistory,
-  sources: RowCopySources,
-): Promise<CopyProgress> {
+  sources: RowCopyPeerSelector,
+): Promise<RowCopyProgress> {
   const isLost = async (mark: RecordIdentity | undefined): Promise<boolean> => {
     return mark !== undefined && !(await streamHasRecord(log, clock, mark));
   };
@@ -45,7 +45,7 @@ export async function copyVerifiedRows(
     // log has lost. Checking the last page is enough, because all pages from one node share a
     // history.
     if (node !== source && hasPages && (await isLost(history.newest))) {
-      await copyPlace.write(initialCopyProgress);
+      await copyPlace.write(initialRowCopyProgress);
       throw new CronosError("UNAVAILABLE", "The rows copied so far include lost records");
     }
     if (node !== source && (await isLost(mark))) {
@@ -57,9 +57,9 @@ export async function copyVerifiedRows(
     newest = Math.max(newest, mark?.index ?? sources.newestIndex());
     return page;
   };
-  const write = async (place: CopyProgress): Promise<void> => {
+  const write = async (copyProgress: RowCopyProgress): Promise<void> => {
     await history.save();
-    await copyPlace.write(place);
+    await copyPlace.write(copyProgress);
   };
   const file = { read: () => copyPlace.read(), remove: () => copyPlace.remove(), write };
   return copyRows({ base, file, ask: throttleRequests(clock, ask), newestIndex: () => newest });

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../base/assert.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { ChunkedResponses, RESPONSE_CHUNK_BYTES } from "./chunked-responses.ts";
+import { ResponseChunker, RESPONSE_CHUNK_BYTES } from "./chunked-responses.ts";
 
 const answer = Buffer.alloc(2 * RESPONSE_CHUNK_BYTES + 1, "abcdefg");
 
-test("ChunkedResponses returns each chunk once", () => {
-  const answers = new ChunkedResponses(new SimulatedClock());
+test("ResponseChunker returns each chunk once", () => {
+  const answers = new ResponseChunker(new SimulatedClock());
   const first = answers.first(answer);
   const second = must(answers.next(must(first.next)));
   const third = must(answers.next(must(second.next)));
@@ -16,9 +16,9 @@ test("ChunkedResponses returns each chunk once", () => {
   assert.equal(answers.next(must(first.next)), undefined);
 });
 
-test("ChunkedResponses limits the number and the age of unfinished responses", async () => {
+test("ResponseChunker limits the number and the age of unfinished responses", async () => {
   const clock = new SimulatedClock();
-  const answers = new ChunkedResponses(clock);
+  const answers = new ResponseChunker(clock);
   const names = Array.from({ length: 5 }, () => must(answers.first(answer).next));
   assert.deepEqual(
     names.slice(0, 2).map((name) => !answers.next(name)),

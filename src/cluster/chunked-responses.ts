@@ -20,14 +20,14 @@ export interface ResponseChunk {
   readonly next: string | undefined;
 }
 
-export class ChunkedResponses {
+export class ResponseChunker {
   readonly #clock: Clock;
   /**
    * The prefix of chunk ids. It differs between processes, so that a restarted node never continues
    * an earlier response.
    */
   readonly #prefix: string;
-  readonly #kept = new Map<string, { readonly rest: Uint8Array; readonly timer: Timer }>();
+  readonly #remainders = new Map<string, { readonly rest: Uint8Array; readonly timer: Timer }>();
   #count = 0;
 
   constructor(clock: Clock) {
@@ -37,28 +37,28 @@ export class ChunkedResponses {
 
   first(answer: Uint8Array): ResponseChunk {
     if (answer.length <= RESPONSE_CHUNK_BYTES) return { data: answer, next: undefined };
-    const [oldest = ""] = this.#kept.keys();
-    if (this.#kept.size === KEPT_MAX) this.#take(oldest);
+    const [oldest = ""] = this.#remainders.keys();
+    if (this.#remainders.size === KEPT_MAX) this.#removeRemainder(oldest);
     const next = `${this.#prefix}-${++this.#count}`;
-    const timer = this.#clock.after(KEPT_MS, () => this.#take(next));
-    this.#kept.set(next, { rest: answer.subarray(RESPONSE_CHUNK_BYTES), timer });
+    const timer = this.#clock.after(KEPT_MS, () => this.#removeRemainder(next));
+    this.#remainders.set(next, { rest: answer.subarray(RESPONSE_CHUNK_BYTES), timer });
     return { data: answer.subarray(0, RESPONSE_CHUNK_BYTES), next };
   }
 
   /** Returns the chunk with this id, or undefined if the response has expired. */
   next(name: string): ResponseChunk | undefined {
-    const rest = this.#take(name);
+    const rest = this.#removeRemainder(name);
     return rest && this.first(rest);
   }
 
   close(): void {
-    for (const name of this.#kept.keys()) this.#take(name);
+    for (const name of this.#remainders.keys()) this.#removeRemainder(name);
   }
 
-  #take(name: string): Uint8Array | undefined {
-    const kept = this.#kept.get(name);
+  #removeRemainder(name: string): Uint8Array | undefined {
+    const kept = this.#remainders.get(name);
     kept?.timer.cancel();
-    this.#kept.delete(name);
+    this.#remainders.delete(name);
     return kept?.rest;
   }
 }

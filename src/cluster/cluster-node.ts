@@ -17,15 +17,15 @@ import type { LogIndex } from "../base/ids.ts";
 import { isDivergedHistoryError } from "../log/jetstream/local-history.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Snapshot } from "../store/base-tree.ts";
-import { lacksRows } from "./cluster-view.ts";
+import { roleHasNoServableData } from "./cluster-view.ts";
 import type { ClusterView, NodeView, NodeRole } from "./cluster-view.ts";
 import { copyRowsFromPeers } from "./copy-from-others.ts";
-import { CutOffDetector } from "./cut-off-detector.ts";
-import { defaultClusterTimeouts, leaderWaitMs } from "./deadlines.ts";
+import { NodeIsolationDetector } from "./cut-off-detector.ts";
+import { defaultClusterTimeouts, leaderWaitTimeoutMs } from "./deadlines.ts";
 import { DiskFullMonitor } from "./disk-full-monitor.ts";
-import { DivergenceHandler } from "./divergence.ts";
+import { ReplicaDivergenceHandler } from "./divergence.ts";
 import { Election } from "./election.ts";
-import { FollowerServers, emptyFollowerRows } from "./follower-servers.ts";
+import { FollowerServerLifecycle, emptyFollowerRows } from "./follower-servers.ts";
 import { FollowerLoop } from "./follower-loop.ts";
 import { waitForTakeover } from "./hand-over-waits.ts";
 import { LeaderLease } from "./leader-lease.ts";
@@ -53,9 +53,9 @@ export class ClusterNode {
   readonly #lease: LeaderLease;
   readonly #members: ClusterMembers;
   readonly #logSpace: LogSpaceGuard;
-  readonly #holds = new LogRetentionTracker();
+  readonly #logRetention = new LogRetentionTracker();
   readonly #rows: NodeRows;
-  readonly #divergence: DivergenceHandler;
+  readonly #divergence: ReplicaDivergenceHandler;
   #role: NodeRole = "following";
   readonly #following: FollowerLoop;
   readonly #election: Election;
@@ -68,9 +68,9 @@ export class ClusterNode {
   #isRetired = false;
   /** The current term as leader, from the start of the takeover until the lease is released. */
   #leading: Promise<void> | undefined;
-  readonly #servers: FollowerServers;
+  readonly #servers: FollowerServerLifecycle;
   readonly #disk: DiskFullMonitor;
-  readonly #cutOff: CutOffDetector;
+  readonly #isolationDetector: NodeIsolationDetector;
   /** Interrupts the main loop's current wait. */
   #interrupt: () => void = () => {};
   readonly #running: Promise<void>;
@@ -84,17 +84,17 @@ export class ClusterNode {
       stream: options.log,
       log: () => this.#term.log,
       applied: () => ({ own: base.appliedIndex, others: this.#members.appliedOfLive }),
-      held: (index) => this.#holds.oldest(index),
+      held: (index) => this.#logRetention.oldest(index),
     });
     const stream = this.#logSpace.watch(options.leases);
     const databaseId = () => options.databaseIdOf?.(rows.replica.store.tip);
     this.#lease = new LeaderLease({ ...options, stream, node: name, databaseId });
     this.#members = new ClusterMembers(clock, name, timeoutMs);
-    this.#servers = new FollowerServers(options);
+    this.#servers = new FollowerServerLifecycle(options);
     this.#disk = new DiskFullMonitor(options.disk, base);
-    this.#cutOff = new CutOffDetector(clock, this.#members, TICK_MS);
+    this.#isolationDetector = new NodeIsolationDetector(clock, this.#members, TICK_MS);
     this.#rows = rows;
-    this.#divergence = new DivergenceHandler(options, rows, this.#members);
+    this.#divergence = new ReplicaDivergenceHandler(options, rows, this.#members);
     const shared = {
       timeoutMs,
       rows,
@@ -106,7 +106,7 @@ export class ClusterNode {
     this.#election = new Election({ ...shared, name, clock, node: this });
     this.#term = new LeaderTerm(options, {
       ...shared,
-      holds: this.#holds,
+      holds: this.#logRetention,
       index: () => this.index,
       isServing: () => this.isServingLeader,
       isLeaseUnreachable: () => this.#isLeaseUnreachable,
@@ -231,17 +231,20 @@ export class ClusterNode {
    * Makes a leader step down if it cannot expect to regain its lease, so that its clients try
    * another node.
    */
-  #checkCutOff(): void {
-    const { isCutOff: wasCutOff } = this.#cutOff;
-    this.#cutOff.update({ hasLeader: this.leader !== undefined, ...this.#options.brokers });
-    const { isCutOff } = this.#cutOff;
+  #checkIsolation(): void {
+    const { isCutOff: wasCutOff } = this.#isolationDetector;
+    this.#isolationDetector.update({
+      hasLeader: this.leader !== undefined,
+      ...this.#options.brokers,
+    });
+    const { isCutOff } = this.#isolationDetector;
     if (isCutOff !== wasCutOff) this.#options.onCutOff?.(isCutOff);
     if (this.#isLeaseUnreachable) this.#term.abandon();
   }
 
   get #isLeaseUnreachable(): boolean {
-    const { isCutOff, leaderlessMs } = this.#cutOff;
-    return isCutOff || leaderlessMs >= leaderWaitMs(this.#options.deadlines);
+    const { isCutOff, leaderlessMs } = this.#isolationDetector;
+    return isCutOff || leaderlessMs >= leaderWaitTimeoutMs(this.#options.deadlines);
   }
 
   /**
@@ -262,7 +265,7 @@ export class ClusterNode {
     const stream = this.#options.log;
     const { wholeFrom } = this.#rows;
     const newest = Math.max(this.index, this.#members.newestIndex);
-    return { stream, wholeFrom, newest, release: this.#holds.add(after) };
+    return { stream, wholeFrom, newest, release: this.#logRetention.add(after) };
   }
 
   #assertCopyable(): void {
@@ -382,8 +385,9 @@ export class ClusterNode {
     if (role === this.#role) return;
     // While the node has no usable rows, run its servers on an empty placeholder, so that it still
     // forwards clients and reports its status.
-    if (!lacksRows(role)) this.#stopForwarding?.();
-    else if (!lacksRows(this.#role)) this.#stopForwarding = this.#servers.serve(emptyFollowerRows);
+    if (!roleHasNoServableData(role)) this.#stopForwarding?.();
+    else if (!roleHasNoServableData(this.#role))
+      this.#stopForwarding = this.#servers.serve(emptyFollowerRows);
     this.#role = role;
     this.#options.onRole?.(role);
   }
@@ -442,7 +446,7 @@ export class ClusterNode {
     // renewal.
     void this.#guard(() => this.#election.maintainLease());
     this.#reportPause();
-    this.#checkCutOff();
+    this.#checkIsolation();
     await this.#guard(async () => {
       await this.#disk.check();
       this.#members.isFull = this.#disk.isFull;
@@ -484,7 +488,7 @@ export class ClusterNode {
     const isJoining = !this.#rows.mayBeCopied;
     // A node that is copying rows does not know yet which records it needs, so it reports 0, which
     // makes the leader retain the whole log.
-    const applied = this.#rows.mustCopy ? 0 : this.#holds.oldest(base.appliedIndex);
+    const applied = this.#rows.mustCopy ? 0 : this.#logRetention.oldest(base.appliedIndex);
     const about = { role: this.#reportedRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#election.leads, differing: this.check.differing };
     peers.broadcast(encodeHeartbeat({ node: name, index, applied, ...is, ...about }));

@@ -4,7 +4,7 @@
 export type NodeRole = "joining" | "diverged" | "following" | "taking over" | "leading" | "stopped";
 
 /** Whether a node in this role has no rows that it could serve. */
-export function lacksRows(role: NodeView["role"]): boolean {
+export function roleHasNoServableData(role: NodeView["role"]): boolean {
   return role === "joining" || role === "diverged";
 }
 

@@ -5,11 +5,11 @@
 import { isError } from "../base/any-realm.ts";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
-import { streamReplicaCount, natsVersionProblem } from "./broker-findings.ts";
+import { streamReplicaCount, unsupportedNatsVersionReason } from "./broker-findings.ts";
 import { collectBrokerReport } from "./broker-report.ts";
-import type { BrokerOptions, BrokerReport } from "./broker-report.ts";
-import { NatsBrokerSpace } from "./broker-space.ts";
-import type { BrokerSpace } from "./broker-space.ts";
+import type { BrokerConnectionOptions, BrokerReport } from "./broker-report.ts";
+import { NatsStorageMonitor } from "./broker-space.ts";
+import type { BrokerStorageMonitor } from "./broker-space.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
 import type { NatsTls } from "../log/jetstream/connect-nats.ts";
 import { redactNatsAddress } from "../log/jetstream/nats-address.ts";
@@ -38,7 +38,7 @@ const LEASE_BYTES_MAX = 16 * 1024 * 1024;
  * The options of connectNode(). `servers` must list all servers, because their number determines
  * the copies of each stream. Shard and node names consist of letters, digits, "-" and "_".
  */
-export interface NodeConnectionOptions extends BrokerOptions {
+export interface NodeConnectionOptions extends BrokerConnectionOptions {
   readonly node: string;
   readonly zone?: string | undefined;
   /** The "host:port" of the NATS server on this machine, which is tried first. */
@@ -65,13 +65,13 @@ export interface NodeConnection {
    */
   readonly brokers: { readonly isInMinority: boolean };
   readonly peers: PeerMessaging;
-  readonly brokerSpace: BrokerSpace;
+  readonly brokerSpace: BrokerStorageMonitor;
   readonly streamAdmin: StreamAdmin;
   /** Opens messaging with the processes of all shards, in which this process is called `name`. */
   allPeers(name: string): PeerMessaging;
   logOf(shard: number): Promise<ShardStream>;
   /** Reports lost and restored connections, and errors that the servers send. */
-  watch(tell: (message: string) => void): void;
+  watch(notify: (message: string) => void): void;
   /** Returns the current state of the NATS servers. Rejects if they do not respond. */
   report(): Promise<BrokerReport>;
   close(): Promise<void>;
@@ -82,53 +82,57 @@ export interface NodeConnection {
  * unreachable, and INVALID_ARGUMENT if their version or permissions are unsuitable.
  */
 export async function connectNode(
-  place: NodeConnectionOptions,
+  nodeOptions: NodeConnectionOptions,
   warn?: (message: string) => void,
 ): Promise<NodeConnection> {
-  const { servers, shard, clusterName, tls, timeoutMs } = place;
-  const preference = { next: place.localServer };
-  const connection = await connectNats(servers, place, preference).catch((error: unknown) => {
-    throw unreachable(error, place);
+  const { servers, shard, clusterName, tls, timeoutMs } = nodeOptions;
+  const preference = { next: nodeOptions.localServer };
+  const connection = await connectNats(servers, nodeOptions, preference).catch((error: unknown) => {
+    throw unreachable(error, nodeOptions);
   });
   const brokers = { isInMinority: false };
   if (servers.length > 1) {
-    const choice = createNatsBrokerSwitcher(connection, place, preference);
+    const choice = createNatsBrokerSwitcher(connection, nodeOptions, preference);
     const onMinority = (isSo: boolean): void => void (brokers.isInMinority = isSo);
     void leaveCutOffBrokers(choice, new RealClock(), { warn, onMinority });
   }
   const replicas = streamReplicaCount(servers);
-  const settings = { clusterName, replicas, bytesMax: place.logBytesMax, timeoutMs, warn };
+  const settings = { clusterName, replicas, bytesMax: nodeOptions.logBytesMax, timeoutMs, warn };
   const openLog = (name: string) => openNatsLogStream(connection, { ...settings, shard: name });
   try {
     checkVersion(connection.info?.version);
-    if (place.isReader !== true) await checkNatsPermissions(connection, place, warn);
+    if (nodeOptions.isReader !== true) await checkNatsPermissions(connection, nodeOptions, warn);
     const { stream: log, madeAt: logMadeAt } = await openLog(shard);
-    const ofLease = { ...settings, shard: `${shard}-lease`, bytesMax: LEASE_BYTES_MAX };
-    const leases = await NatsShardStream.open(connection, ofLease);
-    const peers = new NatsPeers(connection, place);
-    const tellers = [peers];
-    const standInPlace = (): LeaseRenewerOptions => {
-      const { warn: _, ...stream } = ofLease;
-      const news = tellers.flatMap(({ lastHeartbeat: lastNews }) => lastNews ?? []);
-      const login = place.credentials?.();
+    const leaseSettings = { ...settings, shard: `${shard}-lease`, bytesMax: LEASE_BYTES_MAX };
+    const leases = await NatsShardStream.open(connection, leaseSettings);
+    const peers = new NatsPeers(connection, nodeOptions);
+    const heartbeatSenders = [peers];
+    const renewerOptions = (): LeaseRenewerOptions => {
+      const { warn: _, ...stream } = leaseSettings;
+      const heartbeats = heartbeatSenders.flatMap(({ lastHeartbeat: lastNews }) => lastNews ?? []);
+      const login = nodeOptions.credentials?.();
       // Fall back to the first server, because getServer() returns an empty string while
       // disconnected.
       const current = connection.getServer() || must(servers[0]);
-      return { ...stream, servers: [current, ...servers], tls, login, news };
+      return { ...stream, servers: [current, ...servers], tls, login, news: heartbeats };
     };
-    const { leaseProgram } = place;
+    const { leaseProgram } = nodeOptions;
     const standIn = leaseProgram
-      ? new LeaseRenewerThread(leaseProgram, standInPlace, warn)
+      ? new LeaseRenewerThread(leaseProgram, renewerOptions, warn)
       : undefined;
-    const report = () => collectBrokerReport(connection, place);
+    const report = () => collectBrokerReport(connection, nodeOptions);
     const close = async () => void (await Promise.all([standIn?.close(), connection.close()]));
-    const watch = (tell: (message: string) => void) => {
-      void watchConnection(connection, new RealClock(), tell);
+    const watch = (notify: (message: string) => void) => {
+      void watchConnection(connection, new RealClock(), notify);
     };
     const allPeers = (name: string) => {
-      const ofShards = new NatsPeers(connection, { ...place, shard: "shards", node: name });
-      tellers.push(ofShards);
-      return ofShards;
+      const allShardPeers = new NatsPeers(connection, {
+        ...nodeOptions,
+        shard: "shards",
+        node: name,
+      });
+      heartbeatSenders.push(allShardPeers);
+      return allShardPeers;
     };
     const logOf = async (other: number) => (await openLog(String(other))).stream;
     const streams = {
@@ -138,7 +142,7 @@ export async function connectNode(
       logOf,
       streamAdmin: createNatsStreamAdmin(connection),
     };
-    const brokerSpace = new NatsBrokerSpace(connection, place, warn);
+    const brokerSpace = new NatsStorageMonitor(connection, nodeOptions, warn);
     return { ...streams, standIn, brokers, brokerSpace, peers, allPeers, report, close, watch };
   } catch (error) {
     await connection.close();
@@ -196,6 +200,6 @@ function handshakeAdvice(problem: string, tls: NatsTls | undefined): string {
 }
 
 function checkVersion(version = ""): void {
-  const problem = natsVersionProblem(version);
+  const problem = unsupportedNatsVersionReason(version);
   if (problem !== undefined) throw new CronosError("INVALID_ARGUMENT", problem);
 }

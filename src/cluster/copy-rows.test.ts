@@ -9,7 +9,7 @@ import { SimulatedDisk } from "../ports/simulated-disk.ts";
 import { Follower } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { copyProgressFile } from "./copy-progress-file.ts";
+import { createRowCopyProgressFile } from "./copy-progress-file.ts";
 import { copyRows, throttleRequests } from "./copy-rows.ts";
 import { encodeRowPage } from "./row-pages.ts";
 
@@ -17,7 +17,7 @@ test("copyRows() produces the current rows from pages read at different times", 
   const random = new SeededRandom(3);
   const disk = new SimulatedDisk(random);
   await disk.makeDirectory("data");
-  const file = copyProgressFile(disk, "data");
+  const file = createRowCopyProgressFile(disk, "data");
   const base = openMemoryTree(new MemoryTreeStorage());
   const { shard, log, clock } = await openTestShard({ base, memtableBytesMax: 300_000 });
   const write = async (): Promise<void> => {

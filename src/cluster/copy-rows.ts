@@ -28,7 +28,7 @@ const WRITE_BYTES = 8 * 1024 * 1024;
 const PAUSE_MS_MAX = 1_000;
 
 /** How far a node has got in copying the rows of other nodes. */
-export interface CopyProgress {
+export interface RowCopyProgress {
   /** The key at which to resume, or undefined once all ranges are copied. */
   readonly next: Key | undefined;
   /** The first record that the rows need from the log; undefined before the first page. */
@@ -38,11 +38,11 @@ export interface CopyProgress {
 }
 
 /** Keeps the progress of a copy across restarts. */
-export type CopyProgressFile = StateFile<CopyProgress>;
+export type RowCopyProgressFile = StateFile<RowCopyProgress>;
 
 export interface RowCopyOptions {
   readonly base: BaseTree;
-  readonly file: CopyProgressFile;
+  readonly file: RowCopyProgressFile;
   /**
    * Sends a request to a node that has the rows, possibly a different node each time. Throws
    * UNAVAILABLE if that fails.
@@ -52,45 +52,45 @@ export interface RowCopyOptions {
   readonly newestIndex: () => number;
 }
 
-export const initialCopyProgress: CopyProgress = { next: "", from: undefined, wholeFrom: 0 };
+export const initialRowCopyProgress: RowCopyProgress = { next: "", from: undefined, wholeFrom: 0 };
 
 /** Copies all key ranges, resuming an interrupted copy. */
-export async function copyRows(options: RowCopyOptions): Promise<CopyProgress> {
+export async function copyRows(options: RowCopyOptions): Promise<RowCopyProgress> {
   const { base, file, newestIndex } = options;
-  let place = await file.read();
-  if (place === undefined) {
+  let copyProgress = await file.read();
+  if (copyProgress === undefined) {
     // Create the progress file first, so that a partial copy is never mistaken for a complete tree.
-    place = initialCopyProgress;
-    await file.write(place);
+    copyProgress = initialRowCopyProgress;
+    await file.write(copyProgress);
   }
-  while (place.next !== undefined) {
+  while (copyProgress.next !== undefined) {
     const rows = new Memtable();
     const { appliedIndex } = base;
-    const { next, from } = await fetchPages(options, { start: place.next, rows });
+    const { next, from } = await fetchPages(options, { start: copyProgress.next, rows });
     assert(base.appliedIndex === appliedIndex, "Nothing else may write rows during a copy");
     await base.write(imageMutations(rows.image()), appliedIndex);
-    place = {
+    copyProgress = {
       next,
-      from: Math.min(place.from ?? from, from),
-      wholeFrom: Math.max(place.wholeFrom, newestIndex(), from - 1),
+      from: Math.min(copyProgress.from ?? from, from),
+      wholeFrom: Math.max(copyProgress.wholeFrom, newestIndex(), from - 1),
     };
-    await file.write(place);
+    await file.write(copyProgress);
   }
-  await base.write([], logIndex((place.from ?? 1) - 1));
-  return place;
+  await base.write([], logIndex((copyProgress.from ?? 1) - 1));
+  return copyProgress;
 }
 
-type Ask = RowCopyOptions["ask"];
+type SendRequest = RowCopyOptions["ask"];
 
 /**
  * Wraps `ask` so that requests take only half of the time. The source node also serves clients, and
  * its pages pass through the NATS servers that store the log.
  */
-export function throttleRequests(clock: Clock, ask: Ask): Ask {
+export function throttleRequests(clock: Clock, ask: SendRequest): SendRequest {
   return async (question) => {
-    const askedAt = clock.monotonic();
+    const requestedAt = clock.monotonic();
     const answer = await ask(question);
-    await sleep(clock, Math.min(clock.monotonic() - askedAt, PAUSE_MS_MAX));
+    await sleep(clock, Math.min(clock.monotonic() - requestedAt, PAUSE_MS_MAX));
     return answer;
   };
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { NodeView } from "./cluster-view.ts";
-import { CutOffDetector } from "./cut-off-detector.ts";
+import { NodeIsolationDetector } from "./cut-off-detector.ts";
 
 const TICK_MS = 400;
 
@@ -19,9 +19,9 @@ const cases = [
 ] as const;
 
 for (const [name, all, isCutOff] of cases) {
-  test(`CutOffDetector of a node without a leader that ${name}`, async () => {
+  test(`NodeIsolationDetector of a node without a leader that ${name}`, async () => {
     const clock = new SimulatedClock();
-    const watch = new CutOffDetector(clock, { all }, TICK_MS);
+    const watch = new NodeIsolationDetector(clock, { all }, TICK_MS);
     // A stall counts as one tick.
     for (const ms of [60_000, TICK_MS, TICK_MS, TICK_MS, TICK_MS]) {
       assert.equal(watch.isCutOff, false);
@@ -34,9 +34,9 @@ for (const [name, all, isCutOff] of cases) {
   });
 }
 
-test("CutOffDetector of a node that reaches a follower, but only a minority of the NATS servers", async () => {
+test("NodeIsolationDetector of a node that reaches a follower, but only a minority of the NATS servers", async () => {
   const clock = new SimulatedClock();
-  const watch = new CutOffDetector(clock, { all: [other("following", 0)] }, TICK_MS);
+  const watch = new NodeIsolationDetector(clock, { all: [other("following", 0)] }, TICK_MS);
   for (let tick = 0; tick < 10; tick++) {
     await clock.advance(TICK_MS);
     watch.update({ hasLeader: false });

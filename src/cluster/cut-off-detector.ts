@@ -17,7 +17,7 @@ import type { ClusterMembers } from "./members.ts";
  * The time after which a node counts as cut off. It is long enough to connect to another NATS
  * server, or for the last remaining node to take the lease.
  */
-const CUT_OFF_MS = 2_000;
+const ISOLATION_MS = 2_000;
 /**
  * The time without a heartbeat after which a node counts as silent, about three heartbeat
  * intervals.
@@ -30,7 +30,7 @@ interface Contact {
   readonly isInMinority?: boolean;
 }
 
-export class CutOffDetector {
+export class NodeIsolationDetector {
   readonly #clock: Clock;
   readonly #members: Pick<ClusterMembers, "all">;
   readonly #tickMs: number;
@@ -49,7 +49,7 @@ export class CutOffDetector {
   }
 
   get isCutOff(): boolean {
-    return (this.#isInMinority ? this.#leaderlessMs : this.#isolatedMs) >= CUT_OFF_MS;
+    return (this.#isInMinority ? this.#leaderlessMs : this.#isolatedMs) >= ISOLATION_MS;
   }
 
   /** The time for which the node has run without knowing a valid lease. */
@@ -66,9 +66,9 @@ export class CutOffDetector {
     const { all } = this.#members;
     this.#knowsOthers ||= all.length > 0;
     this.#isInMinority = isInMinority && this.#knowsOthers;
-    const heard = all.filter(({ silentMs }) => silentMs < SILENT_MS);
-    const isAlone = this.#knowsOthers && heard.length === 0;
-    const isApart = !hasLeader && (isAlone || heard.some(({ role }) => role === "leading"));
+    const responsive = all.filter(({ silentMs }) => silentMs < SILENT_MS);
+    const isAlone = this.#knowsOthers && responsive.length === 0;
+    const isApart = !hasLeader && (isAlone || responsive.some(({ role }) => role === "leading"));
     this.#leaderlessMs = hasLeader ? 0 : this.#leaderlessMs + passedMs;
     this.#isolatedMs = isApart ? this.#isolatedMs + passedMs : 0;
   }

@@ -20,7 +20,7 @@ export const defaultClusterTimeouts: ClusterTimeouts = {
  * Returns how long a client waits for a leader. It covers the lease, a NATS election and a
  * takeover.
  */
-export function leaderWaitMs({
+export function leaderWaitTimeoutMs({
   leaseMs,
 }: Pick<ClusterTimeouts, "leaseMs"> = defaultClusterTimeouts): number {
   return leaseMs + 13_000;

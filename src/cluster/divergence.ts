@@ -12,7 +12,7 @@ import type { NodeRows } from "./node-rows.ts";
 
 const guide = "see Emergencies in docs/operations/cluster.md";
 
-export class DivergenceHandler {
+export class ReplicaDivergenceHandler {
   readonly #options: Pick<ClusterNodeOptions, "setAside" | "onError">;
   readonly #rows: NodeRows;
   readonly #members: ClusterMembers;

@@ -37,7 +37,7 @@ export class Election {
   readonly #backOff: TakeoverBackOff;
   #epochSeen = 0;
   #requestsInFlight = 0;
-  #isTaking = false;
+  #isAcquiringLease = false;
 
   constructor(parts: ElectionDependencies) {
     this.#parts = parts;
@@ -87,10 +87,10 @@ export class Election {
   /** Polls the lease, and claims it if it has been free for long enough. */
   async runForLeader(): Promise<void> {
     await this.#lease.poll();
-    if (this.#isTaking || !this.#mayLead || this.#lease.freeForMs < this.delayMs) return;
-    this.#isTaking = true;
+    if (this.#isAcquiringLease || !this.#mayLead || this.#lease.freeForMs < this.delayMs) return;
+    this.#isAcquiringLease = true;
     const isTaken = await this.#lease.take(this.#epochSeen).finally(() => {
-      this.#isTaking = false;
+      this.#isAcquiringLease = false;
     });
     if (!isTaken || !this.#mayLead) return;
     this.isElected = true;

@@ -25,7 +25,10 @@ export interface OutgoingLeader {
  * Returns `to`, or else the most advanced node that is ready. Throws INVALID_ARGUMENT if `to` is
  * not a candidate, and UNAVAILABLE if no candidate becomes ready.
  */
-export async function findSuccessor(own: OutgoingLeader, to: string | undefined): Promise<string> {
+export async function chooseNextLeader(
+  own: OutgoingLeader,
+  to: string | undefined,
+): Promise<string> {
   const { clock, peers, members, leader, index, timeoutMs } = own;
   const isMeant = ({ node, isJoining, isFull }: Heartbeat): boolean => {
     return !isJoining && node === (to ?? node) && (isFull !== true || members.isFull);

@@ -8,15 +8,15 @@ import type { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { Follower } from "../shard/follower.ts";
-import type { FollowerPauser } from "./follower-pauser.ts";
-import type { FollowerServers } from "./follower-servers.ts";
+import type { FollowerApplyPauser } from "./follower-pauser.ts";
+import type { FollowerServerLifecycle } from "./follower-servers.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { NodeRows } from "./node-rows.ts";
 
 export interface FollowerLoopDependencies {
   readonly rows: NodeRows;
-  readonly servers: FollowerServers;
-  readonly gate: FollowerPauser;
+  readonly servers: FollowerServerLifecycle;
+  readonly gate: FollowerApplyPauser;
   /** Called when the rows have been verified to match the history of the log stream. */
   readonly onChecked: () => void;
   readonly onEpoch: (epoch: number) => void;

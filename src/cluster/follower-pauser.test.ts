@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { FollowerPauser } from "./follower-pauser.ts";
+import { FollowerApplyPauser } from "./follower-pauser.ts";
 
 /** Creates a follower that is paused at record 0 and has the records up to `last` left to apply. */
 function held(last: number) {
   const clock = new SimulatedClock();
   const state = { index: 0 };
-  const gate = new FollowerPauser(clock, 1_000, () => state.index);
+  const gate = new FollowerApplyPauser(clock, 1_000, () => state.index);
   assert.equal(gate.hold(), 0);
   const follow = async (): Promise<void> => {
     while (state.index < last) {

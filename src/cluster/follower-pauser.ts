@@ -9,7 +9,7 @@ import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 
-export class FollowerPauser {
+export class FollowerApplyPauser {
   readonly #clock: Clock;
   readonly #holdMs: number;
   readonly #index: () => number;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FollowerServers, emptyFollowerRows } from "./follower-servers.ts";
+import { FollowerServerLifecycle, emptyFollowerRows } from "./follower-servers.ts";
 
-test("FollowerServers closes a stopped server, even if it was stopped while starting", async () => {
+test("FollowerServerLifecycle closes a stopped server, even if it was stopped while starting", async () => {
   const closed: boolean[] = [];
   const errors: string[] = [];
-  const servers = new FollowerServers({
+  const servers = new FollowerServerLifecycle({
     follow: async ({ isEmpty = false }) => ({ close: async () => void closed.push(isEmpty) }),
     onError: ({ message }) => void errors.push(message),
   });
@@ -18,7 +18,7 @@ test("FollowerServers closes a stopped server, even if it was stopped while star
   assert.deepEqual(closed, [true, false]);
   assert.deepEqual([...emptyFollowerRows.snapshot().range("", undefined)], []);
 
-  const failing = new FollowerServers({
+  const failing = new FollowerServerLifecycle({
     follow: () => Promise.reject(new Error("No port")),
     onError: ({ message }) => void errors.push(message),
   });

@@ -19,7 +19,7 @@ export const emptyFollowerRows: FollowerRows = {
   snapshot: () => ({ get: () => undefined, range: () => [], release: () => {} }),
 };
 
-export class FollowerServers {
+export class FollowerServerLifecycle {
   readonly #follow: ((rows: FollowerRows) => Promise<Serving>) | undefined;
   readonly #onError: ((error: CronosError) => void) | undefined;
   readonly #running = new Set<Promise<void>>();

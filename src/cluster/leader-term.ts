@@ -9,7 +9,7 @@ import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
 import type { StreamLog } from "../log/jetstream/jetstream-log.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { findSuccessor } from "./find-successor.ts";
+import { chooseNextLeader } from "./find-successor.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 import type { LogRetentionTracker } from "./log-retention.ts";
 import type { ClusterMembers } from "./members.ts";
@@ -146,7 +146,7 @@ export class LeaderTerm {
   #findSuccessor(to?: string): Promise<string> {
     const { clock, peers } = this.#options;
     const { members, index, timeoutMs } = this.#parts;
-    return findSuccessor({ clock, peers, members, leader: this.leader, index, timeoutMs }, to);
+    return chooseNextLeader({ clock, peers, members, leader: this.leader, index, timeoutMs }, to);
   }
 
   async #releaseLease(): Promise<void> {

@@ -18,7 +18,7 @@ import type { PublishOutcome, ShardStream } from "../log/jetstream/shard-stream.
 import { readTail } from "../log/jetstream/stream-tail.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { BrokerSpace } from "./broker-space.ts";
+import type { BrokerStorageMonitor } from "./broker-space.ts";
 
 /**
  * After messages have been rejected for this long, the log is no longer retained even for slow
@@ -41,7 +41,7 @@ const RESERVE_BYTES_MAX = 64 * 1024 * 1024;
 export interface LogSpaceGuardDependencies {
   readonly stream: ShardStream;
   readonly clock: Clock;
-  readonly brokerSpace?: BrokerSpace | undefined;
+  readonly brokerSpace?: BrokerStorageMonitor | undefined;
   /** Returns the writable log while this node is the leader. */
   readonly log: () => Pick<Log, "trim"> | undefined;
   /** Returns the newest flushed record of this node and of each other running node. */

@@ -7,14 +7,14 @@ import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
 import { hostAndPort } from "../log/jetstream/nats-address.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
-import type { BrokerOptions } from "./broker-report.ts";
+import type { BrokerConnectionOptions } from "./broker-report.ts";
 import type { BrokerSwitcher } from "./leave-broker.ts";
 import { hasQuorum } from "./stream-views.ts";
 
 /** `preference` must be the object with which the connection was created. */
 export function createNatsBrokerSwitcher(
   connection: NatsConnection,
-  place: BrokerOptions,
+  place: BrokerConnectionOptions,
   preference: ServerPreference,
 ): BrokerSwitcher {
   const { servers, shard, timeoutMs: timeout = NATS_REQUEST_TIMEOUT_MS } = place;

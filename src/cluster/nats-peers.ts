@@ -17,7 +17,7 @@ import { clusterPrefixOf } from "../log/jetstream/cluster-name.ts";
 import type { ClusterNameOptions } from "../log/jetstream/cluster-name.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { defaultClusterTimeouts } from "./deadlines.ts";
-import { ChunkedResponses } from "./chunked-responses.ts";
+import { ResponseChunker } from "./chunked-responses.ts";
 import type { ResponseChunk } from "./chunked-responses.ts";
 import type { PeerMessaging } from "./peers.ts";
 
@@ -58,7 +58,7 @@ export class NatsPeers implements PeerMessaging {
   readonly #subject: string;
   readonly #node: string;
   readonly #answerMsMax: number;
-  readonly #longAnswers = new ChunkedResponses(new RealClock());
+  readonly #longAnswers = new ResponseChunker(new RealClock());
   readonly #subscriptions: Subscription[] = [];
 
   /** The caller keeps ownership of the connection and must close it. */

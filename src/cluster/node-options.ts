@@ -10,9 +10,9 @@ import type { FollowerRows } from "../shard/follower-shard.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { LeaderShardOptions } from "../shard/shard-options.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
-import type { BrokerSpace } from "./broker-space.ts";
+import type { BrokerStorageMonitor } from "./broker-space.ts";
 import type { ClientAddresses, NodeRole } from "./cluster-view.ts";
-import type { CopyProgressFile } from "./copy-rows.ts";
+import type { RowCopyProgressFile } from "./copy-rows.ts";
 import type { ClusterTimeouts } from "./deadlines.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
 import type { PeerMessaging } from "./peers.ts";
@@ -45,11 +45,11 @@ export interface ClusterNodeOptions {
   /** Reads the database id from the rows, so that lease claims can include it. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: PeerMessaging;
-  readonly brokerSpace?: BrokerSpace | undefined;
+  readonly brokerSpace?: BrokerStorageMonitor | undefined;
   readonly deadlines?: ClusterTimeouts | undefined;
   /** The node's base tree. Closing the node does not close it. */
   readonly base: BaseTree;
-  readonly copyPlace: CopyProgressFile;
+  readonly copyPlace: RowCopyProgressFile;
   /** The file that stores the index and checksum of the node's newest record (see history.ts). */
   readonly historyFile: StateFile<RecordIdentity>;
   /** Saves a copy of the base tree before it is replaced, and resolves with the copy's location. */

@@ -12,7 +12,7 @@ import { Follower } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
 import { copyVerifiedRows } from "./checked-copy.ts";
-import type { RowCopySources } from "./checked-copy.ts";
+import type { RowCopyPeerSelector } from "./checked-copy.ts";
 import { NodeHistory } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 
@@ -72,7 +72,7 @@ export class NodeRows {
   }
 
   /** Copies the rows from other nodes, resuming an interrupted copy. */
-  async copy(sources: RowCopySources): Promise<void> {
+  async copy(sources: RowCopyPeerSelector): Promise<void> {
     assert(this.#mustCopy, "Only discarded rows may be overwritten by a copy");
     assert(!this.isChecked, "Rows must not be served while they are copied");
     const { base, memtableBytesMax } = this.#options;

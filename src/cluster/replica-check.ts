@@ -12,7 +12,7 @@ import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import type { ReadView } from "../store/base-tree.ts";
-import { FollowerPauser } from "./follower-pauser.ts";
+import { FollowerApplyPauser } from "./follower-pauser.ts";
 import type { ClusterMembers } from "./members.ts";
 import { sendNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
@@ -58,7 +58,7 @@ export interface ReplicaCheckDependencies {
 }
 
 export class ReplicaCheck {
-  readonly gate: FollowerPauser;
+  readonly gate: FollowerApplyPauser;
   readonly #parts: ReplicaCheckDependencies;
   #differing = new Set<string>();
   /**
@@ -74,7 +74,7 @@ export class ReplicaCheck {
     // A follower is paused for up to two timeouts: one for pausing all followers, and one for the
     // hashes.
     const { clock, timeoutMs, followed } = parts;
-    this.gate = new FollowerPauser(clock, 2 * timeoutMs, () => followed()?.index ?? -1);
+    this.gate = new FollowerApplyPauser(clock, 2 * timeoutMs, () => followed()?.index ?? -1);
     this.#rangeAt = parts.clock.monotonic() + RANGE_EVERY_MS;
   }
 

@@ -19,7 +19,7 @@ import type { Random } from "../ports/random.ts";
 import { nodesStoringShard, nodeStoresShard } from "./assignment.ts";
 import type { ReplicaAssignment } from "./assignment.ts";
 import type { ClusterNode } from "./cluster-node.ts";
-import { lacksRows } from "./cluster-view.ts";
+import { roleHasNoServableData } from "./cluster-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { LeaderNetwork } from "./leader-network.ts";
 import type { LinksDependencies } from "./links.ts";
@@ -156,7 +156,7 @@ export class ReplicaProcess {
   sourceOf(shard: number): string {
     const { name } = this.#parts;
     const all = this.roster.replicas.filter((each) => {
-      return each.shard === shard && !lacksRows(each.role);
+      return each.shard === shard && !roleHasNoServableData(each.role);
     });
     const holders = all.filter(({ node }) => nodeStoresShard(this.assignment ?? {}, shard, node));
     const source =

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { BrokerFinding } from "./broker-findings.ts";
+import type { BrokerDiagnostic } from "./broker-findings.ts";
 import { BrokerFindingsReporter } from "./report-findings.ts";
 
 test("BrokerFindingsReporter reports each finding once for as long as it persists", async () => {
   const clock = new SimulatedClock();
   const warnings: string[] = [];
-  let findings: readonly BrokerFinding[] = [
+  let findings: readonly BrokerDiagnostic[] = [
     { kind: "few copies", text: "few" },
     { kind: "late copies", text: "late" },
   ];

@@ -4,11 +4,11 @@
  * them.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
-import type { BrokerFinding } from "./broker-findings.ts";
+import type { BrokerDiagnostic } from "./broker-findings.ts";
 import type { BrokerReport } from "./broker-report.ts";
 
 const CHECK_INTERVAL_MS = 60_000;
-const transientKinds = new Set<BrokerFinding["kind"]>([
+const transientKinds = new Set<BrokerDiagnostic["kind"]>([
   "late copies",
   "no leader",
   "server cut off",

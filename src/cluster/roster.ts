@@ -6,7 +6,7 @@
 import type { Clock, Timer } from "../ports/clock.ts";
 import { nodeStoresShard } from "./assignment.ts";
 import type { ReplicaAssignment } from "./assignment.ts";
-import { lacksRows } from "./cluster-view.ts";
+import { roleHasNoServableData } from "./cluster-view.ts";
 import type { NodeRole } from "./cluster-view.ts";
 import type { PeerMessaging } from "./peers.ts";
 
@@ -125,7 +125,7 @@ export function findShardMissingOnNode(
 ): number | undefined {
   const own = replicas.filter((replica) => replica.node === node);
   const isMissing = ({ shard, role }: ShardReplica): boolean => {
-    const has = own.some((each) => each.shard === shard && !lacksRows(each.role));
+    const has = own.some((each) => each.shard === shard && !roleHasNoServableData(each.role));
     return role === "leading" && !has && nodeStoresShard(assignment, shard, node);
   };
   return own.length === 0 ? undefined : replicas.find(isMissing)?.shard;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { StreamCopy } from "./broker-findings.ts";
+import type { StreamReplicaStatus } from "./broker-findings.ts";
 import { reconcileStreams } from "./stream-reconciler.ts";
 
 /** The stream is on the servers a, b and c. */
@@ -22,7 +22,7 @@ for (const [rule, { up, current, replicas }, expected] of cases) {
     const servers = up.split("").map((name) => {
       return { address: name, says: { name, version: "2.15.1", payloadBytesMax: 0 } };
     });
-    const copies = ["a", "b", "c"].map((server): StreamCopy => {
+    const copies = ["a", "b", "c"].map((server): StreamReplicaStatus => {
       return { server, state: current.includes(server) ? "current" : "behind" };
     });
     void reconcileStreams({

@@ -5,7 +5,7 @@
 import { toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { ObservedBrokerState, StreamCopies } from "./broker-findings.ts";
+import type { ObservedBrokerState, StreamReplicationStatus } from "./broker-findings.ts";
 
 /**
  * The longest interval between checks. Checks are infrequent because each one connects to every
@@ -66,7 +66,7 @@ interface Servers {
 }
 
 async function repair(
-  { stream, copies, wanted }: StreamCopies,
+  { stream, copies, wanted }: StreamReplicationStatus,
   { replicas, up, isLost }: Servers,
   { admin, warn }: StreamReconcilerDependencies,
 ): Promise<void> {

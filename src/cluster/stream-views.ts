@@ -7,7 +7,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import type { ClusterInfo, PeerInfo } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
-import type { StreamCopies, StreamCopy } from "./broker-findings.ts";
+import type { StreamReplicationStatus, StreamReplicaStatus } from "./broker-findings.ts";
 
 /**
  * A server counts as silent after this time. Healthy servers answer the stream's leader once a
@@ -21,7 +21,7 @@ const SILENT_NS = 2_500_000_000;
 const LAG_MAX = 8;
 
 /** One server's view of a stream, or undefined if it does not respond or knows no stream leader. */
-export type StreamView = StreamCopies | undefined;
+export type StreamView = StreamReplicationStatus | undefined;
 
 /** Returns the stream's state according to the server of this connection. */
 export async function readStreamView(
@@ -40,12 +40,16 @@ export async function readStreamView(
   const leader = cluster?.leader ?? sole;
   if (!leader) return undefined;
   const others = (cluster?.replicas ?? []).map(copyOf);
-  const first: StreamCopy = { server: leader, state: "current", lastSequence: state.last_seq };
+  const first: StreamReplicaStatus = {
+    server: leader,
+    state: "current",
+    lastSequence: state.last_seq,
+  };
   const bytesMax = config.max_bytes > 0 ? config.max_bytes : undefined;
   return { stream, wanted: config.num_replicas, bytesMax, copies: [first, ...others] };
 }
 
-function copyOf(peer: PeerInfo): StreamCopy {
+function copyOf(peer: PeerInfo): StreamReplicaStatus {
   const isCurrent = peer.current || (isActive(peer) && (peer.lag ?? 0) <= LAG_MAX);
   return { server: peer.name, state: peer.offline ? "offline" : isCurrent ? "current" : "behind" };
 }

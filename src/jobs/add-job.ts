@@ -1,6 +1,6 @@
 /** Turns jobs into events, directly or in a transaction. */
 import { must } from "../base/assert.ts";
-import { invalidArgument } from "../base/invalid-argument.ts";
+import { invalidArgumentError } from "../base/invalid-argument.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import { checkShape, listOf } from "../engine/common/shape.ts";
 import { checkBatchEventCount } from "../engine/events/batch-splitting.ts";
@@ -40,7 +40,7 @@ export function addJob(
   checkShape(addOptionsShape, options, "jobs.add() options");
   const { replace, maxWaitMs, keepTime } = options;
   if (hasReplaceOption(replace) && options.id === undefined) {
-    throw invalidArgument("jobs.add() options.id", undefined, "the id of the job to replace");
+    throw invalidArgumentError("jobs.add() options.id", undefined, "the id of the job to replace");
   }
   const how = { replace, maxWaitMs, keepTime } as PublishOptions;
   return andThen(eventOf({ job, data, options }, isSync), (event) => {

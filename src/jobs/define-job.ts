@@ -1,5 +1,5 @@
 /** Implements defineJob(), which declares a job type that producers and workers share. */
-import { invalidArgument } from "../base/invalid-argument.ts";
+import { invalidArgumentError } from "../base/invalid-argument.ts";
 import { checkShape, objectWithFields, optional, nonEmptyText } from "../engine/common/shape.ts";
 import type { Job, JobOptions } from "../engine/library/jobs-api.ts";
 import { retryPolicy } from "../engine/operations/event-argument-shapes.ts";
@@ -20,7 +20,7 @@ export function defineJob<In = unknown, Out = void>(
   checkTopicName(topic);
   checkShape(jobOptions, options, "defineJob() options");
   if (options.deadLetterTopic === topic) {
-    throw invalidArgument("defineJob() options.deadLetterTopic", topic, "another topic");
+    throw invalidArgumentError("defineJob() options.deadLetterTopic", topic, "another topic");
   }
   const job: Job<In, Out> = {
     ...options,

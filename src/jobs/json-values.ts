@@ -1,7 +1,7 @@
 /** Encodes, decodes and validates the JSON data, results and signals of jobs and workflows. */
 import { types } from "node:util";
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { invalidArgument } from "../base/invalid-argument.ts";
+import { invalidArgumentError } from "../base/invalid-argument.ts";
 import { PermanentError } from "../base/permanent-error.ts";
 import { formatErrorSummary } from "../base/thrown-text.ts";
 import type { StoredEvent } from "../engine/events/events-api.ts";
@@ -28,7 +28,7 @@ export function toJson(field: string, value: unknown, bytesMax: number): string 
   }
   // Reject maps, sets and promises, which would silently become "{}".
   const isLost = json === "{}" && (types.isMap(value) || types.isSet(value) || isThenable(value));
-  if (json === undefined || isLost) throw invalidArgument(field, value, "a JSON value");
+  if (json === undefined || isLost) throw invalidArgumentError(field, value, "a JSON value");
   checkTextSize(field, json, bytesMax);
   return json;
 }

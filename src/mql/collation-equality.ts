@@ -8,7 +8,7 @@
  * strings are consistently different in filters, sorts, groups and indexes.
  */
 import { memoize } from "../base/maps.ts";
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import { compareUtf8 } from "../bson/compare.ts";
 import type { StringComparator } from "../bson/compare.ts";
 import { CollationAlphabet } from "./collation-alphabet.ts";
@@ -42,7 +42,7 @@ export function createCompareAndFold(
   const folds = foldsOf(levels, folders);
   const foldAll = foldOf(folds);
   const foldText: Fold = (text) => {
-    countWork(folds.length * text.length);
+    countCpuWork(folds.length * text.length);
     return foldAll(text);
   };
   const foldInSteps = (text: string): Pausable<string> => foldLevels(text, levels, folds);
@@ -56,7 +56,7 @@ export function createCompareAndFold(
     return left === right ? 0 : compareUtf8(left, right);
   };
   const atOnce: CountedCompare = (a, b, spent) => {
-    countWork(Math.min(a.length, b.length) >> 4);
+    countCpuWork(Math.min(a.length, b.length) >> 4);
     if (a === b) return 0;
     // For long strings, call the collator before areSameAscii(), because the collator skips a long
     // common prefix faster.
@@ -114,7 +114,7 @@ function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
       // Compare the whole strings instead of pieces, because a letter at the end outweighs an
       // accent at the beginning.
       const order = compare(yield* visibleText(a, level), yield* visibleText(b, level));
-      countWork(Math.min(a.length, b.length) >> 4);
+      countCpuWork(Math.min(a.length, b.length) >> 4);
       if (shouldYieldToEventLoop()) yield undefined;
       if (order !== 0) return order;
     }
@@ -144,11 +144,11 @@ function identicalEquality(levels: readonly CollationLevel[]): Equality {
   const compare = createLengthLimitedComparator(levels);
   const compareLong = levelsInSteps(levels);
   const foldText: Fold = (text) => {
-    countWork(text.length >> 2);
+    countCpuWork(text.length >> 2);
     return decomposed(text);
   };
   const atOnce: CountedCompare = (a, b, spent) => {
-    countWork(Math.min(a.length, b.length) >> 4);
+    countCpuWork(Math.min(a.length, b.length) >> 4);
     if (a === b) return 0;
     const isPlain = arePlain(a, b);
     const order = isPlain ? compare(a, b) : 0;

@@ -4,7 +4,7 @@ import { documentOf, encodeObject } from "../../test/support/documents-fixture.t
 import { pipelineOverAllValues } from "../../test/support/large-value-cases.ts";
 import { runPipelineAssertingPauses } from "../../test/support/paused-steps.ts";
 import { must } from "../base/assert.ts";
-import { workMeter } from "../base/work-meter.ts";
+import { cpuWorkMeter } from "../base/work-meter.ts";
 import { checkCombiningMarks } from "./collation-limits.ts";
 import { makeCollation } from "./make-collation.ts";
 
@@ -31,9 +31,9 @@ test("a comparison that cannot pause folds a limited number of characters", () =
       { $match: { "v.text": { $in: [a.text, 1] } } },
       { $match: { v: a } },
     ]) {
-      const before = workMeter.done;
+      const before = cpuWorkMeter.done;
       assert.throws(() => run([stage], [a, b], { strength: 1 }), /not identical .* most 131072/);
-      assert.ok(workMeter.done - before < 500_000);
+      assert.ok(cpuWorkMeter.done - before < 500_000);
       assert.deepEqual(run([stage], [a, a], { strength: 1 }), [0, 1]);
     }
   }

@@ -3,7 +3,7 @@
  * between characters that do not affect each other, so the result is the same as folding it whole.
  * A stretch without such positions is one piece, whose length is limited.
  */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import { checkCollationLimit, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
@@ -46,7 +46,7 @@ export function* foldInPieces(
     end = independent.exec(text)?.index ?? text.length;
     checkUncut(end - start);
     if (end < text.length && !canCut(text, end, fold)) continue;
-    countWork(end - start);
+    countCpuWork(end - start);
     const piece = fold(text.slice(start, end));
     if (piece.startsWith(UNFOLDED)) {
       checkUncut(text.length);
@@ -79,7 +79,7 @@ export function* transformInPieces(
     if (shouldYieldToEventLoop()) yield undefined;
     noMark.lastIndex = start + length;
     end = noMark.exec(text)?.index ?? text.length;
-    countWork((end - start) >> 1);
+    countCpuWork((end - start) >> 1);
     pieces.push(change(text.slice(start, end)));
   }
   return pieces.join("");
@@ -90,7 +90,7 @@ export function* transformInPieces(
  * runs such as Danish "aaaa", whose letters may pair differently in the longer context.
  */
 function canCut(text: string, at: number, fold: Fold): boolean {
-  countWork(8 * CONTEXT_LENGTH);
+  countCpuWork(8 * CONTEXT_LENGTH);
   const after = text.slice(at, at + CONTEXT_LENGTH);
   // Never split before a symbol that the collator ignores, because characters beyond the tested
   // context could affect each other across it.

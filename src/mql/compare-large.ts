@@ -2,7 +2,7 @@
 import { must } from "../base/assert.ts";
 import {
   compareFieldTypeAndName,
-  compareWithinBudget,
+  compareValuesIfCheap,
   isDocumentOrArray,
   stringOrSymbolText,
 } from "../bson/compare.ts";
@@ -26,7 +26,7 @@ export function compareNowOrInSteps(
   b: BsonValue,
   compareText?: StringComparator,
 ): ComparisonOrSteps {
-  return compareWithinBudget(a, b, compareText) ?? compareParts(a, b, compareText);
+  return compareValuesIfCheap(a, b, compareText) ?? compareParts(a, b, compareText);
 }
 
 /** Works like compareValues(), but can be interrupted; see pauses.ts. */
@@ -36,7 +36,7 @@ export function compareInterruptibly(
   compareText?: StringComparator,
 ): number {
   return (
-    compareWithinBudget(a, b, compareText) ?? runInterruptibly(compareParts(a, b, compareText))
+    compareValuesIfCheap(a, b, compareText) ?? runInterruptibly(compareParts(a, b, compareText))
   );
 }
 
@@ -45,7 +45,7 @@ export function* compareInSteps(
   b: BsonValue,
   compareText?: StringComparator,
 ): Pausable<number> {
-  return compareWithinBudget(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
+  return compareValuesIfCheap(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
 }
 
 /** Compares two arrays, two documents or two collated strings while yielding to the event loop. */
@@ -63,7 +63,7 @@ function* compareParts(
     if (other === undefined) return 1;
     const order =
       (typeof part[0] === "string" && compareFieldTypeAndName(part as Field, other as Field)) ||
-      (compareWithinBudget(part[1], other[1], compareText) ??
+      (compareValuesIfCheap(part[1], other[1], compareText) ??
         (yield* compareParts(part[1], other[1], compareText)));
     if (order !== 0) return order;
   }

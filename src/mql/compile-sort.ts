@@ -1,7 +1,7 @@
 /** Compiles sort specifications such as {a: 1, "b.c": -1, score: {$meta: "textScore"}}. */
 import { isBytes } from "../base/any-realm.ts";
 import { compareValues } from "../bson/compare.ts";
-import { invertedKey } from "../bson/ordered-key.ts";
+import { toDescendingKey } from "../bson/ordered-key.ts";
 import { isDocument, isNumeric } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import {
@@ -84,7 +84,7 @@ function joiner(parts: readonly Part[]): (key: SortKey) => string {
     let bytes = "";
     for (let at = 0; at < descending.length; at++) {
       const part = key[at] as string;
-      bytes += descending[at] === true ? invertedKey(part) : part;
+      bytes += descending[at] === true ? toDescendingKey(part) : part;
     }
     return bytes;
   };

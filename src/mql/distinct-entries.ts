@@ -2,7 +2,7 @@
  * Extracts values from documents for the distinct command. Each value comes with a key that equal
  * values share.
  */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
 import { LARGE_VALUE_BYTES } from "./large-values.ts";
@@ -16,7 +16,7 @@ export interface DistinctEntry {
   readonly value: BsonValue;
 }
 
-/** The CPU cost, in `workMeter` units, of building a key and looking it up. */
+/** The CPU cost, in `cpuWorkMeter` units, of building a key and looking it up. */
 const ENTRY_WORK = 8;
 
 /** Yields every value at `path` with its key. The caller removes duplicates. */
@@ -26,12 +26,12 @@ export function* distinctEntries(
   collation: Collation | undefined,
 ): Steps<DistinctEntry> {
   for (const document of documents) {
-    countWork(ENTRY_WORK + ((document?.length ?? 0) >> 5));
+    countCpuWork(ENTRY_WORK + ((document?.length ?? 0) >> 5));
     if (document === undefined || shouldYieldToEventLoop()) yield undefined;
     if (document === undefined) continue;
     const read = document.length > LARGE_VALUE_BYTES ? valuesAtInSteps : valuesAt;
     for (const value of read(document, path)) {
-      countWork(ENTRY_WORK);
+      countCpuWork(ENTRY_WORK);
       if (value === undefined || shouldYieldToEventLoop()) yield undefined;
       if (value === undefined) continue;
       const own = typeof value === "string" ? collation : undefined;

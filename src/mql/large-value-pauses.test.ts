@@ -8,7 +8,7 @@ import {
   runPipelineAssertingPauses,
 } from "../../test/support/paused-steps.ts";
 import { testContext } from "../../test/support/pipeline-cases.ts";
-import { workMeter } from "../base/work-meter.ts";
+import { cpuWorkMeter } from "../base/work-meter.ts";
 import type { BsonDocument } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { compareInSteps } from "./compare-large.ts";
@@ -59,8 +59,8 @@ test("a filter reads a large value only up to the first difference", () => {
     [{ $in: [{ f0: 1 }, fields, { f0: 0 }, [1]] }, true, LARGE_VALUE_LENGTH + 100],
   ] as const) {
     const { matches } = compileFilter(bson({ v }) as BsonDocument, testContext);
-    const before = workMeter.done;
+    const before = cpuWorkMeter.done;
     assert.equal(matches(document), expected);
-    assert.ok(workMeter.done - before <= workMax, `${workMeter.done - before} units`);
+    assert.ok(cpuWorkMeter.done - before <= workMax, `${cpuWorkMeter.done - before} units`);
   }
 });

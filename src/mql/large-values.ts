@@ -2,7 +2,7 @@
  * Decodes and encodes large values while yielding to the event loop, because 16 MB of small values
  * take a third of a second.
  */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import { ElementCursor, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../bson/types.ts";
@@ -83,7 +83,7 @@ export function mapElementsInterruptibly(
       undefined,
     ) as BsonArray;
   }
-  countWork(array.length);
+  countCpuWork(array.length);
   for (let at = 0; at < array.length; at++) visit(at);
   return results;
 }

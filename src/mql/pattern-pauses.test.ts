@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encodeObject } from "../../test/support/documents-fixture.ts";
-import { workMeter } from "../base/work-meter.ts";
+import { cpuWorkMeter } from "../base/work-meter.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
 import { SYNC_ATTEMPT_WORK_MAX, computeYieldingIfSlow, withYieldingEnabled } from "./pauses.ts";
 
@@ -33,9 +33,9 @@ test("a search pauses, and other searches can use its pattern meanwhile", () => 
     const steps = computeYieldingIfSlow(matches, encodeObject({ a }));
     const other = encodeObject({ a: `${bits.slice(100, 400)}x aaa` });
     for (let pauses = 0; ; pauses++) {
-      const before = workMeter.done;
+      const before = cpuWorkMeter.done;
       const { done, value } = withYieldingEnabled(undefined, () => steps.next());
-      assert.ok(workMeter.done - before < 8 * SYNC_ATTEMPT_WORK_MAX, JSON.stringify(given));
+      assert.ok(cpuWorkMeter.done - before < 8 * SYNC_ATTEMPT_WORK_MAX, JSON.stringify(given));
       matches(other);
       if (done !== true) continue;
       assert.deepEqual([value, pauses > 1], [expected, true], JSON.stringify(given));

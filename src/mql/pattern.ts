@@ -4,7 +4,7 @@
  * atomic groups needs backtracking, which throws when it exceeds a step limit.
  */
 import { isCronosError } from "../base/errors.ts";
-import { countWorkForBytes, countWork } from "../base/work-meter.ts";
+import { countCpuWorkForBytes, countCpuWork } from "../base/work-meter.ts";
 import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import {
@@ -26,8 +26,8 @@ import type { ParsedPattern } from "./regex/syntax.ts";
 import type { Steps, Pausable } from "./steps.ts";
 
 /**
- * The CPU cost, in `workMeter` units, of compiling a pattern and building the first states of its
- * DFA.
+ * The CPU cost, in `cpuWorkMeter` units, of compiling a pattern and building the first states of
+ * its DFA.
  */
 const COMPILE_WORK = 8_000;
 
@@ -73,7 +73,7 @@ export function compilePattern({ pattern, options }: BsonRegex): CompiledRegex {
     throw mqlError(51108, `invalid flag in regex options: ${wrong}`, { details });
   }
   const key = `${options}/${pattern}`;
-  if (patternCache.get(key) === undefined) countWork(COMPILE_WORK + pattern.length * 16);
+  if (patternCache.get(key) === undefined) countCpuWork(COMPILE_WORK + pattern.length * 16);
   const compiled = patternCache.get(key) ?? new CompiledRegex(parsePattern(pattern, options));
   if (patternCache.size >= CACHED_MAX && !patternCache.has(key)) patternCache.clear();
   if (key.length + compiled.size <= CACHED_SIZE_MAX) patternCache.set(key, compiled);
@@ -165,7 +165,7 @@ export class CompiledRegex {
   }
 
   #mayOccur({ bytes, start, end }: RegexSubject): boolean {
-    countWorkForBytes(end - start);
+    countCpuWorkForBytes(end - start);
     return this.#required.length === 0 || bytes.subarray(start, end).includes(this.#required);
   }
 

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { pipelineSourcesOf, testContext } from "../../test/support/pipeline-cases.ts";
 import { bson } from "../../test/support/documents-fixture.ts";
 import { isCronosError } from "../base/errors.ts";
-import { workMeter } from "../base/work-meter.ts";
+import { cpuWorkMeter } from "../base/work-meter.ts";
 import type { BsonArray, BsonDocument } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { makeCollation } from "./make-collation.ts";
@@ -136,10 +136,10 @@ function run(stages: readonly unknown[], context: QueryContext, onPause = () => 
   const sources = pipelineSourcesOf({ o: `[{"_id":1,"next":2},{"_id":2,"next":[1,3]}]` }, context);
   const results: Buffer[] = [];
   let most = 0;
-  let last = workMeter.done;
+  let last = cpuWorkMeter.done;
   const pause = (): void => {
-    most = Math.max(most, workMeter.done - last);
-    last = workMeter.done;
+    most = Math.max(most, cpuWorkMeter.done - last);
+    last = cpuWorkMeter.done;
     onPause();
   };
   try {

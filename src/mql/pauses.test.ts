@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson } from "../../test/support/documents-fixture.ts";
-import { workMeter } from "../base/work-meter.ts";
+import { cpuWorkMeter } from "../base/work-meter.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
 import type { MaybeValue } from "./expression/scope.ts";
 import { computeYieldingIfSlow, withYieldingEnabled } from "./pauses.ts";
@@ -12,11 +12,11 @@ function paused(
   memory?: SharedMemoryBudget,
 ): { value: MaybeValue; work: number } {
   const { evaluate } = compileExpression(bson(expression), { now: 0 });
-  const start = workMeter.done;
+  const start = cpuWorkMeter.done;
   const steps = computeYieldingIfSlow((document) => evaluate(document), new Map());
   for (;;) {
     const { done, value } = withYieldingEnabled(memory, () => steps.next());
-    if (done === true) return { value, work: workMeter.done - start };
+    if (done === true) return { value, work: cpuWorkMeter.done - start };
   }
 }
 
@@ -39,11 +39,11 @@ test("$reduce appends to its array in linear time", () => {
 });
 
 test("a constant that takes long is not computed by the compiler", () => {
-  const start = workMeter.done;
+  const start = cpuWorkMeter.done;
   const count = 1_000_000;
   const sorted = { $sortArray: { input: { $range: [0, count] }, sortBy: -1 } };
   assert.ok(compileExpression(bson(sorted), { now: 0 }).isConstant);
-  assert.ok(workMeter.done - start < count / 2);
+  assert.ok(cpuWorkMeter.done - start < count / 2);
 });
 
 test("intermediate values count against the memory of all queries", () => {

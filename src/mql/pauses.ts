@@ -1,7 +1,7 @@
 /**
  * Lets ordinary functions that evaluate expressions, such as filters and projections, pause (yield
  * to the event loop) so that they do not block other requests. Progress is measured in the work
- * units of `workMeter`.
+ * units of `cpuWorkMeter`.
  *
  * tryWithoutYielding() calls the function directly, which is enough for nearly all documents. If
  * the call does too much work, it is abandoned, and computeInSlices() calls the function again as
@@ -15,7 +15,7 @@
  * withYieldingEnabled(), nothing is interrupted, and the limit in expression/expression-limits.ts
  * applies instead.
  */
-import { workMeter } from "../base/work-meter.ts";
+import { cpuWorkMeter } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import type { SharedMemoryBudget } from "./query-context.ts";
@@ -128,12 +128,12 @@ export function withYieldingEnabled<T>(memory: SharedMemoryBudget | undefined, r
  * loop run.
  */
 export function shouldYieldToEventLoop(): boolean {
-  workMeter.done++;
+  cpuWorkMeter.done++;
   // Inside an interruptible call, leave `turnAt` unchanged. A yield there does not reach the
   // query's consumer, so yielding to the event loop must remain due.
-  if (state.stopAt !== NEVER) return workMeter.done > state.stopAt;
-  if (workMeter.done < state.turnAt) return false;
-  state.turnAt = workMeter.done + WORK_UNITS_PER_SLICE;
+  if (state.stopAt !== NEVER) return cpuWorkMeter.done > state.stopAt;
+  if (cpuWorkMeter.done < state.turnAt) return false;
+  state.turnAt = cpuWorkMeter.done + WORK_UNITS_PER_SLICE;
   return true;
 }
 
@@ -160,7 +160,7 @@ export function tryWithoutYielding<A, R>(
   workMax = SYNC_ATTEMPT_WORK_MAX,
 ): R | typeof unfinished {
   if (!state.mayPause || isInterruptible()) return compute(argument);
-  state.stopAt = workMeter.done + workMax;
+  state.stopAt = cpuWorkMeter.done + workMax;
   try {
     return compute(argument);
   } catch (error) {
@@ -183,7 +183,7 @@ export function* computeInSlices<A, R>(compute: (argument: A) => R, argument: A)
       yield undefined;
       root.used = 0;
       state.frame = root;
-      state.repeatsFrom = workMeter.done;
+      state.repeatsFrom = cpuWorkMeter.done;
       try {
         return compute(argument);
       } catch (error) {
@@ -229,7 +229,7 @@ function heldBytes(root: Frame): number {
 export function runOutsideResumableCall<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
   const { frame, stopAt } = state;
   state.frame = undefined;
-  state.stopAt = workMeter.done + workMax;
+  state.stopAt = cpuWorkMeter.done + workMax;
   try {
     return run();
   } catch (error) {
@@ -246,7 +246,7 @@ export function runOutsideResumableCall<T>(run: () => T, workMax = NEVER): T | t
  * resumed call, which pauses between operators.
  */
 export function interruptIfOverBudget(): void {
-  if (workMeter.done > state.stopAt && state.frame === undefined) throw interruption;
+  if (cpuWorkMeter.done > state.stopAt && state.frame === undefined) throw interruption;
 }
 
 /**
@@ -281,7 +281,7 @@ export function createInterruptibleLazy<T extends object>(begin: () => Pausable<
     for (;;) {
       const step = steps.next();
       if (step.done === true) return step.value;
-      if (workMeter.done <= state.stopAt) continue;
+      if (cpuWorkMeter.done <= state.stopAt) continue;
       paused = steps;
       throw interruption;
     }
@@ -294,7 +294,7 @@ export function createInterruptibleLazy<T extends object>(begin: () => Pausable<
  */
 function beginSlice(): void {
   state.stopAt =
-    workMeter.done + Math.max(WORK_UNITS_PER_SLICE, workMeter.done - state.repeatsFrom);
+    cpuWorkMeter.done + Math.max(WORK_UNITS_PER_SLICE, cpuWorkMeter.done - state.repeatsFrom);
 }
 
 /**
@@ -307,7 +307,7 @@ export function withResumeFrame<D, V>(
   return (document, variables) => {
     const outer = state.frame;
     if (outer === undefined) return evaluate(document, variables);
-    workMeter.done++;
+    cpuWorkMeter.done++;
     if (outer.used < outer.count) return outer.results[outer.used++];
     const frame = enter(outer);
     const value = frame.task === undefined ? evaluate(document, variables) : frame.task();
@@ -324,7 +324,7 @@ function enter(outer: Frame): Frame {
   }
   if (!frame.isOpen) {
     frame.isOpen = true;
-    frame.beganAt = workMeter.done;
+    frame.beganAt = cpuWorkMeter.done;
   }
   frame.used = 0;
   state.frame = frame;
@@ -332,7 +332,7 @@ function enter(outer: Frame): Frame {
 }
 
 function leave(outer: Frame, frame: Frame, value: Value): void {
-  const work = workMeter.done - frame.beganAt;
+  const work = cpuWorkMeter.done - frame.beganAt;
   if (work > MEASURED_WORK) {
     outer.resultBytes += Math.min(estimateValueMemory(value), work * BYTES_PER_WORK);
   }
@@ -343,7 +343,7 @@ function leave(outer: Frame, frame: Frame, value: Value): void {
   outer.results[outer.count++] = value;
   outer.used++;
   state.frame = outer;
-  if (workMeter.done > state.stopAt) throw interruption;
+  if (cpuWorkMeter.done > state.stopAt) throw interruption;
 }
 
 /** Records that the current operator retains `bytes` more memory until it returns. */
@@ -373,7 +373,7 @@ export function interruptibleLoop(
 ): Value {
   if (state.frame !== undefined) return eachIndexInFrame(length, visit, result);
   for (let at = 0; at < length && visit(at) !== true; at++) {
-    if (++workMeter.done > state.stopAt) throw interruption;
+    if (++cpuWorkMeter.done > state.stopAt) throw interruption;
   }
   return result();
 }
@@ -388,7 +388,7 @@ function eachIndexInFrame(
     while (at < length) {
       at = visit(at) === true ? length : at + 1;
       state.frame?.clearResults();
-      if (++workMeter.done > state.stopAt) throw interruption;
+      if (++cpuWorkMeter.done > state.stopAt) throw interruption;
     }
     return result();
   });
@@ -403,7 +403,7 @@ export function finishInterruptibly(steps: Pausable<Value>): Value {
     for (;;) {
       const step = steps.next();
       if (step.done === true) return step.value;
-      if (workMeter.done > state.stopAt) throw interruption;
+      if (cpuWorkMeter.done > state.stopAt) throw interruption;
     }
   });
 }

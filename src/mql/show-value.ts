@@ -1,5 +1,5 @@
 /** Formats values as they appear in MongoDB's error messages. */
-import { readDecimal } from "../bson/decimal.ts";
+import { unpackDecimal128 } from "../bson/decimal.ts";
 import {
   Binary,
   BsonDate,
@@ -97,7 +97,7 @@ function showDouble(value: number): string {
 }
 
 function showDecimal(value: Decimal128): string {
-  const decimal = readDecimal(value);
+  const decimal = unpackDecimal128(value);
   if (decimal.kind === "nan") return "NaN";
   const sign = decimal.isNegative ? "-" : "";
   if (decimal.kind === "infinity") return `${sign}Infinity`;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../bson/extended-json.ts";
-import { orderedKey } from "../bson/ordered-key.ts";
+import { encodeOrderedKey } from "../bson/ordered-key.ts";
 import { undefinedValue } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
@@ -42,7 +42,11 @@ const cases: readonly (readonly [paths: string, document: string, values: readon
 
 test("readSortKey() is the first key of an index on the same paths", () => {
   for (const [paths, document, values] of cases) {
-    assert.deepEqual(keyOf(paths, document), values.map(orderedKey), `${paths} of ${document}`);
+    assert.deepEqual(
+      keyOf(paths, document),
+      values.map(encodeOrderedKey),
+      `${paths} of ${document}`,
+    );
   }
   assert.throws(() => keyOf("a b", '{"a": [1], "b": [1]}'), /parallel arrays/);
 });
@@ -57,5 +61,5 @@ test("readTopLevelKeyPart() leaves arrays and paths with dots to readSortKey()",
   const keys = ["a", "b", "c", "a.b"].map((path) =>
     readTopLevelKeyPart(document, parseSortPath(path), toOrderedKeyPart),
   );
-  assert.deepEqual(keys, [orderedKey(1), undefined, orderedKey(null), undefined]);
+  assert.deepEqual(keys, [encodeOrderedKey(1), undefined, encodeOrderedKey(null), undefined]);
 });

@@ -6,8 +6,8 @@
  * y: 5}, {x: 2, y: 0}] has the key (1, 5) and not (1, 0).
  */
 import { must } from "../base/assert.ts";
-import { countWork } from "../base/work-meter.ts";
-import { missingValueKey, orderedKey, orderedKeyOfRaw } from "../bson/ordered-key.ts";
+import { countCpuWork } from "../base/work-meter.ts";
+import { missingValueKey, encodeOrderedKey, orderedKeyOfRaw } from "../bson/ordered-key.ts";
 import { ElementCursor, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, undefinedValue } from "../bson/types.ts";
@@ -19,8 +19,8 @@ import { groupKeyInSteps } from "./pipeline/group-key.ts";
 import type { Pausable } from "./steps.ts";
 
 /**
- * The CPU cost, in `workMeter` units, of following one path into an array element and building its
- * key.
+ * The CPU cost, in `cpuWorkMeter` units, of following one path into an array element and building
+ * its key.
  */
 const ELEMENT_WORK = 6;
 
@@ -44,7 +44,7 @@ export function parseSortPath(path: string): SortPath {
 /** Converts a value to a part of a sort key. The argument is undefined for a missing value. */
 export type ToKeyPart = (value: RawValue | undefined) => unknown;
 
-const emptyArrayKey = orderedKey(undefinedValue);
+const emptyArrayKey = encodeOrderedKey(undefinedValue);
 
 /** Converts a value to an order-preserving string. */
 export const toOrderedKeyPart: ToKeyPart = (value) => {
@@ -113,7 +113,7 @@ export function readTopLevelKeyPart(bytes: Buffer, { names }: SortPath, keep: To
 }
 
 function firstOf(places: readonly PathPosition[], reader: SortKeyReader): readonly unknown[] {
-  countWork(ELEMENT_WORK * places.length);
+  countCpuWork(ELEMENT_WORK * places.length);
   const array = arrayIn(places);
   if (array === undefined) return places.map((place) => keptAt(place, reader));
   const elements = new ElementCursor(array.bytes, array.at);

@@ -3,7 +3,7 @@
  * one. It begins with the runs that the input already has, so sorted or reversed input takes one
  * pass.
  */
-import { workMeter } from "../base/work-meter.ts";
+import { cpuWorkMeter } from "../base/work-meter.ts";
 import type { ComparisonOrSteps } from "./compare-large.ts";
 import { WORK_UNITS_PER_SLICE } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
@@ -22,7 +22,7 @@ class MergeSort<T> {
   items: T[];
   #spare: T[] | undefined;
   readonly #compare: Compare<T>;
-  #pauseAt = workMeter.done + WORK_UNITS_PER_SLICE;
+  #pauseAt = cpuWorkMeter.done + WORK_UNITS_PER_SLICE;
 
   constructor(items: readonly T[], compare: Compare<T>) {
     this.items = items.slice();
@@ -66,7 +66,7 @@ class MergeSort<T> {
         const isBefore = (typeof order === "number" ? order : yield* order) < 0;
         into[at++] = from[isBefore ? right++ : left++] as T;
       }
-      workMeter.done += (end - at) >> 3;
+      cpuWorkMeter.done += (end - at) >> 3;
       while (left < middle) into[at++] = from[left++] as T;
       while (right < end) into[at++] = from[right++] as T;
       merged.push(end);
@@ -77,8 +77,8 @@ class MergeSort<T> {
   }
 
   #isPauseDue(): boolean {
-    if (++workMeter.done < this.#pauseAt) return false;
-    this.#pauseAt = workMeter.done + WORK_UNITS_PER_SLICE;
+    if (++cpuWorkMeter.done < this.#pauseAt) return false;
+    this.#pauseAt = cpuWorkMeter.done + WORK_UNITS_PER_SLICE;
     return true;
   }
 }

@@ -1,5 +1,5 @@
 /** Estimates the heap memory of decoded values. The constants are for 64-bit V8. */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import { Binary, isArray, isDocument, ObjectId } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 
@@ -42,7 +42,7 @@ export function estimateValueMemory(value: BsonValue | undefined, samples = SAMP
 function elementBytes(array: BsonArray, samples: number): number {
   const count = Math.min(array.length, Math.ceil(Math.sqrt(samples)));
   if (count === 0) return 0;
-  countWork(count);
+  countCpuWork(count);
   let bytes = 0;
   for (let at = 0; at < count; at++) {
     bytes += estimateValueMemory(array[Math.floor((at * array.length) / count)], samples / count);
@@ -57,7 +57,7 @@ function elementBytes(array: BsonArray, samples: number): number {
 function fieldBytes(document: BsonDocument, samples: number): number {
   const count = Math.min(document.size, Math.ceil(samples));
   if (count === 0) return 0;
-  countWork(count);
+  countCpuWork(count);
   let bytes = 0;
   let left = count;
   for (const [name, each] of document) {

@@ -2,7 +2,7 @@
  * Collects the values at a path as the distinct command does, with arrays expanded into their
  * elements.
  */
-import { countWork } from "../base/work-meter.ts";
+import { countCpuWork } from "../base/work-meter.ts";
 import { ElementCursor, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray } from "../bson/types.ts";
@@ -11,7 +11,7 @@ import { isLargeRaw, readInSteps } from "./large-values.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Steps, Pausable } from "./steps.ts";
 
-/** The CPU cost, in `workMeter` units, of following a path into one array element. */
+/** The CPU cost, in `cpuWorkMeter` units, of following a path into one array element. */
 const ELEMENT_WORK = 4;
 
 export function valuesAt(document: Buffer, path: string): readonly BsonValue[] {
@@ -52,7 +52,7 @@ function* followInSteps(
   const elements = new ElementCursor(raw.bytes, raw.at);
   while (elements.next()) {
     if (elements.type === bsonTypes.document) yield* followInSteps(elements, names, into);
-    countWork(ELEMENT_WORK + ((elements.end - elements.at) >> 5));
+    countCpuWork(ELEMENT_WORK + ((elements.end - elements.at) >> 5));
     if (shouldYieldToEventLoop()) yield undefined;
   }
 }

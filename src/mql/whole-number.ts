@@ -1,7 +1,7 @@
 /** Converts BSON numbers of any type to 64-bit integers. */
 import { isInt64 } from "../base/bigints.ts";
 import { toExactBigInt } from "../bson/arithmetic.ts";
-import { readDecimal } from "../bson/decimal.ts";
+import { unpackDecimal128 } from "../bson/decimal.ts";
 import { Decimal128, Double, isNumeric } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 
@@ -21,7 +21,7 @@ function truncated(value: BsonValue | undefined): bigint | undefined {
     return Number.isFinite(value) ? BigInt(Math.trunc(value)) : undefined;
   }
   if (!(value instanceof Decimal128)) return undefined;
-  const decimal = readDecimal(value);
+  const decimal = unpackDecimal128(value);
   if (decimal.kind !== "finite") return undefined;
   const { coefficient, exponent, isNegative } = decimal;
   if (coefficient === 0n) return 0n;

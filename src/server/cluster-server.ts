@@ -7,7 +7,7 @@ import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ReplicaAssignment } from "../cluster/assignment.ts";
 import type { ClientAddresses, ClusterView, NodeView, NodeRole } from "../cluster/cluster-view.ts";
-import { HANDOVER_GRACE_MS, leaderWaitMs } from "../cluster/deadlines.ts";
+import { HANDOVER_GRACE_MS, leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
 import { findShardMissingOnNode, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open/open-node.ts";
@@ -99,7 +99,7 @@ export class ClusterServer {
       clock: options.parts.clock,
       node: this.#node,
       cluster: this.#cluster,
-      waitMs: leaderWaitMs(options.cluster.deadlines),
+      waitMs: leaderWaitTimeoutMs(options.cluster.deadlines),
       refusal: () => this.#refusal(),
     });
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { leaderWaitMs } from "../cluster/deadlines.ts";
+import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { standaloneClusterView } from "../protocols/http/route.ts";
@@ -19,7 +19,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
     clock,
     node: Promise.resolve(node as unknown as RunningClusterNode),
     cluster: () => standaloneClusterView,
-    waitMs: leaderWaitMs(),
+    waitMs: leaderWaitTimeoutMs(),
     refusal: () => own.refusal,
   });
   const reading = { refresh: () => {}, refreshAllShards: async () => true, hasRows: true };

@@ -9,7 +9,7 @@
  * failover. A node that is cut off from the cluster closes them instead, so that the client tries
  * another node.
  */
-import { leaderWaitMs } from "../cluster/deadlines.ts";
+import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
 import { NodeStream } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
@@ -67,7 +67,7 @@ export class NodePorts {
     for (const name of portNames) {
       const address = config[name];
       if (address === undefined) continue;
-      const port = new NodePort(clock, leaderWaitMs(config.cluster?.deadlines));
+      const port = new NodePort(clock, leaderWaitTimeoutMs(config.cluster?.deadlines));
       try {
         await port.open(address, shared?.(name) ?? openPort);
       } catch (error) {

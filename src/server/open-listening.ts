@@ -5,7 +5,7 @@
 import { inspect } from "node:util";
 import { must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
-import { invalidArgument } from "../base/invalid-argument.ts";
+import { invalidArgumentError } from "../base/invalid-argument.ts";
 import type { EngineMetrics } from "../engine/common/metrics.ts";
 import { resolveEngineSettings } from "../engine/common/settings.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -75,7 +75,8 @@ export async function openWithListeners(
  */
 function checkClock(path: string, { clock }: OpenOptions): void {
   const isReal = path === ":memory:" ? clock === "real" : clock !== "simulated";
-  if (!isReal) throw invalidArgument("open() options.clock", clock, '"real" together with listen');
+  if (!isReal)
+    throw invalidArgumentError("open() options.clock", clock, '"real" together with listen');
 }
 
 function warnOfLimitations(config: ServerConfig, warn: (message: string) => void): void {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyU32 } from "../base/key.ts";
+import { encodeKeyU32 } from "../base/key.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import { Store } from "../store/store.ts";
 import { MemtableFreezePolicy } from "./freeze-policy.ts";
@@ -31,7 +31,8 @@ test("MemtableFreezePolicy freezes small rows early if they arrive sorted", () =
     const rule = new MemtableFreezePolicy(20 * MB);
     const store = new Store(openMemoryTree());
     const value = Buffer.alloc(200);
-    for (let n = 0; !rule.isDue(store, 0); n++) store.put(keyU32(Math.imul(n, step) >>> 0), value);
+    for (let n = 0; !rule.isDue(store, 0); n++)
+      store.put(encodeKeyU32(Math.imul(n, step) >>> 0), value);
     return Math.round(store.activeBytes / MB);
   };
   assert.deepEqual([1, -1, 0x9e3779b1].map(frozenAt), [16, 16, 20]);
@@ -43,7 +44,7 @@ test("MemtableFreezePolicy treats rows as small even if one row is overwritten c
   const small = Buffer.alloc(8);
   const counts = Buffer.alloc(500);
   for (let n = 0; !rule.isDue(store, 0); n++) {
-    store.put(keyU32(Math.imul(n, 0x9e3779b1) >>> 0), small);
+    store.put(encodeKeyU32(Math.imul(n, 0x9e3779b1) >>> 0), small);
     store.put("counts", counts);
   }
   assert.equal(Math.round(store.activeBytes / MB), 20);

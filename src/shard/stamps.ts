@@ -7,14 +7,14 @@
  * The version offset is 0 until data moves in from a shard with higher versions, because stamps for
  * that data must keep growing. The offset is stored in a row as a big-endian u48.
  */
-import { keyU8 } from "../base/key.ts";
+import { encodeKeyU8 } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { GroupCommit } from "./group-commit.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The key of the version offset. It shares its prefix with the rows in engine/layout/rows.ts. */
-const versionOffsetKey: Key = `X${keyU8(11)}`;
+const versionOffsetKey: Key = `X${encodeKeyU8(11)}`;
 const VERSION_BYTES = 6;
 
 export function versionOfStamp(stamp: Uint8Array): number {

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Key } from "../../src/base/key.ts";
-import { repairData } from "../../src/cli/repair/repair-data.ts";
+import { repairDatabaseFiles } from "../../src/cli/repair/repair-data.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
 import { open } from "../../src/engine/open/open.ts";
@@ -81,7 +81,7 @@ for (const { row, name } of rows.values()) {
       void environment.rows.put(row, Buffer.from("nothing of what was there"));
     });
     await environment.root.close();
-    const { repaired, lost } = await repairData(directory, parts, { acceptLoss: true });
+    const { repaired, lost } = await repairDatabaseFiles(directory, parts, { acceptLoss: true });
     assert.ok(repaired.length + lost.length > 0);
     const db = await open(directory);
     await db.events.publish({ topic: "t", id: "new", at: 1, payload: "p" });

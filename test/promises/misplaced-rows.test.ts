@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Key } from "../../src/base/key.ts";
-import { repairData } from "../../src/cli/repair/repair-data.ts";
+import { repairDatabaseFiles } from "../../src/cli/repair/repair-data.ts";
 import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -98,11 +98,11 @@ for (const isLogged of [true, false]) {
       await cp(original, directory, { recursive: true });
       await damage(`${directory}/store/base.mdb`, text, change);
       assert.ok((await verifyLmdbTree(`${directory}/store`)).faultCount > 0);
-      const first = await repairData(directory, parts);
+      const first = await repairDatabaseFiles(directory, parts);
       assert.equal(first.lost.length, lost, first.lost.join());
-      if (lost > 0) await repairData(directory, parts, { acceptLoss: true });
+      if (lost > 0) await repairDatabaseFiles(directory, parts, { acceptLoss: true });
       assert.deepEqual((await verifyLmdbTree(`${directory}/store`)).faults, []);
-      assert.deepEqual(await repairData(directory, parts), nothing);
+      assert.deepEqual(await repairDatabaseFiles(directory, parts), nothing);
       assert.ok(!(await readdir(`${directory}/store`)).includes("rebuilt"));
       const db = await open(directory, { warn: assert.fail });
       const keys: string[] = [];
@@ -132,9 +132,9 @@ for (const kind of new Set(Array.from(allRows.keys(), (key) => key.slice(0, 2)))
       await cp(plain, directory, { recursive: true });
       // LMDB stores the value directly after the key.
       await damage(`${directory}/store/base.mdb`, key + value, flip(at, 0x10));
-      const { repaired, lost } = await repairData(directory, parts);
+      const { repaired, lost } = await repairDatabaseFiles(directory, parts);
       assert.deepEqual([repaired.length > 0, lost], [true, []], `byte ${at}`);
-      assert.deepEqual(await repairData(directory, parts), nothing);
+      assert.deepEqual(await repairDatabaseFiles(directory, parts), nothing);
       assert.deepEqual(await rowsOf(directory), allRows, `byte ${at}`);
       await rm(directory, { recursive: true });
     }

@@ -5,7 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { readStatus, formatStatus } from "../../src/cli/cluster/read-status.ts";
+import {
+  fetchClusterAndShardStatus,
+  formatClusterAndShardStatus,
+} from "../../src/cli/cluster/read-status.ts";
 import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { longLeaseFlags } from "../support/cluster-deadlines.ts";
@@ -56,7 +59,7 @@ async function clusterWithLinks(t: TestContext, program: string) {
 async function statusWith(node: NodeProcess, ...wanted: readonly RegExp[]): Promise<string> {
   let last = "";
   const probe = async () => {
-    last = formatStatus(await readStatus(node.url("")));
+    last = formatClusterAndShardStatus(await fetchClusterAndShardStatus(node.url("")));
     return wanted.every((each) => each.test(last)) && last;
   };
   return until(probe, { explain: () => `${last}\n${node.log}` });
@@ -109,7 +112,7 @@ test("streams that are lost under a running node are named in its log and status
   const { server } = await startNode(t, [`--cluster=${broker.address}`, "--node-id=n1"]);
   await broker.restart((store) => rm(store, { recursive: true }));
   await server.logged("The NATS servers no longer have stream cronosdb-log-0", "ever");
-  const status = formatStatus(await readStatus(server.url("")));
+  const status = formatClusterAndShardStatus(await fetchClusterAndShardStatus(server.url("")));
   assert.match(status, /no longer have stream cronosdb-log-0, cronosdb-log-0-lease: .*log is lost/);
   assert.doesNotMatch(status, /election/);
 });

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 import { MongoClient } from "mongodb";
 import type { MongoClientOptions } from "mongodb";
-import { changeShards } from "../../src/cli/cluster/remote-shards.ts";
+import { requestShardAction } from "../../src/cli/cluster/remote-shards.ts";
 import { SHARDS_MAX } from "../../src/cluster/slot-map.ts";
 import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { failoverFlags } from "../support/cluster-deadlines.ts";
@@ -75,7 +75,7 @@ for (const hasTls of [false, true]) {
     const first = await cluster.leader();
     const [second, third] = cluster.followers(first) as [NodeProcess, NodeProcess];
     const move = async (shard: number, { name: node }: NodeProcess): Promise<void> => {
-      await changeShards(first.url(""), "move", { shard, node });
+      await requestShardAction(first.url(""), "move", { shard, node });
       const leader = async () => (await waitForStableShards(first, 2)).shards[shard]?.leader;
       await cluster.until(async () => (await leader()) === node);
     };

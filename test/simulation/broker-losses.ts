@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
-import { lacksRows } from "../../src/cluster/cluster-view.ts";
+import { roleHasNoServableData } from "../../src/cluster/cluster-view.ts";
 import { moveLogToCluster } from "../../src/cluster/move-log.ts";
 import { createEmptyLogAfter } from "../../src/log/segments/begin-log.ts";
 import { openSegmentLog } from "../../src/log/segments/segment-log.ts";
@@ -67,7 +67,8 @@ export class BrokerLosses {
   /** Rebuilds the cluster if no node can lead. Call it after each step in which all nodes run. */
   async rebuildIfStuck(): Promise<void> {
     const { machines, time, lossCount } = this.#world;
-    const isStuck = lossCount > 0 && machines.every(({ node }) => node && lacksRows(node.role));
+    const isStuck =
+      lossCount > 0 && machines.every(({ node }) => node && roleHasNoServableData(node.role));
     this.#stuckSince = isStuck ? (this.#stuckSince ?? time.monotonic()) : undefined;
     if (this.#stuckSince === undefined || time.monotonic() < this.#stuckSince + OPERATOR_MS) return;
     this.#stuckSince = undefined;

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
-import type { CopyProgress } from "../../src/cluster/copy-rows.ts";
+import type { RowCopyProgress } from "../../src/cluster/copy-rows.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
@@ -48,7 +48,7 @@ function emptyDisk() {
   const rows = new MemoryTreeStorage();
   return {
     rows,
-    place: memoryStateFile<CopyProgress>(),
+    place: memoryStateFile<RowCopyProgress>(),
     history: memoryStateFile<RecordIdentity>(),
   };
 }

@@ -5,7 +5,7 @@
 import { AckStream } from "../../src/client/remote-acks.ts";
 import type { AckMessage } from "../../src/client/remote-acks.ts";
 import { decodeSingleDelivery } from "../../src/client/decode-delivery.ts";
-import type { SingleDelivery } from "../../src/client/decode-delivery.ts";
+import type { SingleEventDelivery } from "../../src/client/decode-delivery.ts";
 import type { RpcClient } from "../../src/client/rpc-client.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
 import type { Clock } from "../../src/ports/clock.ts";
@@ -30,7 +30,7 @@ export class ThirdPartyConsumer {
   readonly #handler: Handler;
   readonly #acks: AckStream;
   #stream: ReturnType<RpcClient["stream"]> | undefined;
-  readonly #waiting: SingleDelivery[] = [];
+  readonly #waiting: SingleEventDelivery[] = [];
   #running = 0;
   #isClosing = false;
   #onIdle: () => void = () => {};
@@ -84,7 +84,7 @@ export class ThirdPartyConsumer {
     }
   }
 
-  async #handle({ deliveryId, attempt, ackTimeoutMs, event }: SingleDelivery): Promise<void> {
+  async #handle({ deliveryId, attempt, ackTimeoutMs, event }: SingleEventDelivery): Promise<void> {
     this.#running++;
     const patience = new AbortController();
     const expired = new Promise<void>((resolve) => {

@@ -1,6 +1,6 @@
 /** Generators of random values of every BSON type. Many of the values are nearly equal. */
 import * as fc from "fast-check";
-import { writeDecimal } from "../../src/bson/decimal.ts";
+import { packDecimal128 } from "../../src/bson/decimal.ts";
 import {
   Binary,
   BsonDate,
@@ -27,17 +27,17 @@ export const fieldNames: fc.Arbitrary<string> = texts.map((text) => text.replace
 const decimals = fc
   .tuple(fc.boolean(), fc.bigInt(0n, 10n ** 34n - 1n), fc.integer({ min: -6176, max: 6111 }))
   .map(([isNegative, coefficient, exponent]) => {
-    return writeDecimal({ kind: "finite", isNegative, coefficient, exponent });
+    return packDecimal128({ kind: "finite", isNegative, coefficient, exponent });
   });
 const smallDecimals = fc
   .tuple(fc.boolean(), fc.bigInt(0n, 1_000n), fc.integer({ min: -3, max: 17 }))
   .map(([isNegative, coefficient, exponent]) => {
-    return writeDecimal({ kind: "finite", isNegative, coefficient, exponent });
+    return packDecimal128({ kind: "finite", isNegative, coefficient, exponent });
   });
 const specialDecimals = fc.constantFrom(
-  writeDecimal({ kind: "nan" }),
-  writeDecimal({ kind: "infinity", isNegative: false }),
-  writeDecimal({ kind: "infinity", isNegative: true }),
+  packDecimal128({ kind: "nan" }),
+  packDecimal128({ kind: "infinity", isNegative: false }),
+  packDecimal128({ kind: "infinity", isNegative: true }),
 );
 
 const numbers = fc.oneof(

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { MongoClient, MongoNetworkError } from "mongodb";
-import { changeShards } from "../../src/cli/cluster/remote-shards.ts";
+import { requestShardAction } from "../../src/cli/cluster/remote-shards.ts";
 import type { NodeProcess } from "./node-process.ts";
 
 const ACCOUNTS = 12;
@@ -30,7 +30,7 @@ export class DocumentBank {
     const division = { shardCollection: "bank.accounts", key: { _id: "hashed" } };
     await this.#client.db("admin").command(division);
     await this.#client.db("bank").createCollection("journal");
-    await changeShards(node.url(""), "move", { namespace: "bank", bucket: "journal", shard });
+    await requestShardAction(node.url(""), "move", { namespace: "bank", bucket: "journal", shard });
   }
 
   /** Runs one transfer. The driver retries it in a failover, but not after every disconnect. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { asBuffer } from "../../src/base/as-buffer.ts";
 import type { Key } from "../../src/base/key.ts";
-import { keyToBytes, keyU8 } from "../../src/base/key.ts";
+import { keyToBytes, encodeKeyU8 } from "../../src/base/key.ts";
 import { compiledBucketOf } from "../../src/models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../src/models/documents/bucket-writer.ts";
 import type { Bucket } from "../../src/models/documents/bucket.ts";
@@ -25,7 +25,7 @@ import type { ReadView } from "../../src/store/base-tree.ts";
 export function checkDocumentRows(view: ReadView): void {
   const expected = new Map<Key, string>();
   for (const bucket of new BucketCatalog().list(view)) expectRows(view, bucket, expected);
-  const kinds = [2, 3, 4, 8, 14, 15].map((kind) => documentsPrefix + keyU8(kind));
+  const kinds = [2, 3, 4, 8, 14, 15].map((kind) => documentsPrefix + encodeKeyU8(kind));
   const found = new Map<Key, string>();
   for (const kind of kinds) {
     const { start, end } = rowRangeOfPrefix(kind);

@@ -1,8 +1,11 @@
-/** A client-side ClientExchange on top of fake gRPC calls, for which the test plays the server. */
+/**
+ * A client-side ClientCallMultiplexer on top of fake gRPC calls, for which the test plays the
+ * server.
+ */
 import { Metadata } from "@grpc/grpc-js";
 import { must } from "../../src/base/assert.ts";
-import type { ChannelCall, CallListener } from "../../src/client/enveloped-call.ts";
-import { ClientExchange } from "../../src/client/exchange.ts";
+import type { GrpcCallStream, CallListener } from "../../src/client/enveloped-call.ts";
+import { ClientCallMultiplexer } from "../../src/client/exchange.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { encodeEnvelopes } from "../../src/protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../../src/protocols/grpc/envelopes/envelope.ts";
@@ -11,10 +14,10 @@ export function fakeExchange() {
   const clock = new SimulatedClock();
   /** The recorded steps of each underlying gRPC call. The first call carries the exchange. */
   const plain: { readonly steps: string[]; listener?: CallListener }[] = [];
-  const plainCall = (path: string): ChannelCall => {
+  const plainCall = (path: string): GrpcCallStream => {
     const seen: (typeof plain)[number] = { steps: [path] };
     plain.push(seen);
-    const call: Partial<ChannelCall> = {
+    const call: Partial<GrpcCallStream> = {
       start: (_metadata, listener) => void (seen.listener = listener),
       startRead: () => {},
       halfClose: () => void seen.steps.push("end"),
@@ -24,9 +27,9 @@ export function fakeExchange() {
         callback?.();
       },
     };
-    return call as ChannelCall;
+    return call as GrpcCallStream;
   };
-  const exchange = new ClientExchange({
+  const exchange = new ClientCallMultiplexer({
     clock,
     plainCall,
     onUnsupported: () => {},

@@ -1,3 +1,6 @@
 /** A real JetStream cluster of three nats-server processes on 127.0.0.1. */
-export { LocalBrokers as NatsCluster, natsVersion } from "../../src/cli/cluster/local-brokers.ts";
+export {
+  LocalNatsCluster as NatsCluster,
+  natsVersion,
+} from "../../src/cli/cluster/local-brokers.ts";
 export type { NatsTlsFiles, NatsUser } from "../../src/cli/cluster/local-brokers.ts";

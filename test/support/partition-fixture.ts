@@ -2,7 +2,7 @@
  * One partition on a small store. The test stores, fires and settles events explicitly, so that
  * retention, lookups and restarts can be tested without a database.
  */
-import { keyU48 } from "../../src/base/key.ts";
+import { encodeKeyU48 } from "../../src/base/key.ts";
 import { shardTimeMs } from "../../src/base/ids.ts";
 import {
   Block,
@@ -46,7 +46,7 @@ export class PartitionFixture {
         end: (k: number) => list.end[k] as number,
         due: (k: number) => dues[k] as number,
       };
-      writeBlock(tx.reserve(partition.blocksPrefix + keyU48(first), total), source, sameDue);
+      writeBlock(tx.reserve(partition.blocksPrefix + encodeKeyU48(first), total), source, sameDue);
       for (const { due, position, count } of groupByDueTime(
         dues.length,
         (k) => dues[k] as number,

@@ -1,6 +1,6 @@
 /** Runs steps and pipelines, and asserts a limit on the work between two pauses. */
 import assert from "node:assert/strict";
-import { workMeter } from "../../src/base/work-meter.ts";
+import { cpuWorkMeter } from "../../src/base/work-meter.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
 import type { Collation } from "../../src/mql/collation.ts";
 import { compileFilterNode } from "../../src/mql/filter/compile-filter.ts";
@@ -29,10 +29,10 @@ export function runAssertingPauses<T>(
   workMax = WORK_MAX,
 ): readonly T[] {
   const results: T[] = [];
-  let last = workMeter.done;
+  let last = cpuWorkMeter.done;
   const pause = (): void => {
-    assert.ok(workMeter.done - last <= workMax, `${workMeter.done - last} units in ${name}`);
-    last = workMeter.done;
+    assert.ok(cpuWorkMeter.done - last <= workMax, `${cpuWorkMeter.done - last} units in ${name}`);
+    last = cpuWorkMeter.done;
   };
   withYieldingEnabled(undefined, () => {
     for (const step of steps) {

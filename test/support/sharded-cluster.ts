@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { nodeStoresShard } from "../../src/cluster/assignment.ts";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
-import type { CopyProgress } from "../../src/cluster/copy-rows.ts";
+import type { RowCopyProgress } from "../../src/cluster/copy-rows.ts";
 import type { ClusterNodeOptions } from "../../src/cluster/node-options.ts";
 import { ReplicaProcess } from "../../src/cluster/replica-process.ts";
 import { peerName } from "../../src/cluster/roster.ts";
@@ -76,7 +76,7 @@ export class Replica {
   readonly #world: ShardedCluster;
   #storage = new MemoryTreeStorage();
   readonly #clients: PipeClient[] = [];
-  #place: CopyProgress | undefined;
+  #place: RowCopyProgress | undefined;
   #history = memoryStateFile<RecordIdentity>();
   #connections: SimulatedStreamConnection[] = [];
 
@@ -98,7 +98,7 @@ export class Replica {
     this.#connections = [log, leases];
     const copyPlace = {
       read: async () => this.#place,
-      write: async (place: CopyProgress) => void (this.#place = place),
+      write: async (place: RowCopyProgress) => void (this.#place = place),
       remove: async () => void (this.#place = undefined),
     };
     const node = await ClusterNode.start({

@@ -1,15 +1,15 @@
 /** Helpers for testing the summaries of imports and exports, and resuming after an interruption. */
 import assert from "node:assert/strict";
-import type { Checkpoint } from "../../src/cli/transfer/checkpoint.ts";
-import { TransferTally } from "../../src/cli/transfer/transfer-tally.ts";
+import type { ImportCheckpoint } from "../../src/cli/transfer/checkpoint.ts";
+import { TransferProgressTracker } from "../../src/cli/transfer/transfer-tally.ts";
 
-type Run = (tally: TransferTally) => Promise<unknown>;
+type Run = (tally: TransferProgressTracker) => Promise<unknown>;
 
-function tallyOf(checkpoint?: Checkpoint): TransferTally {
-  return new TransferTally("items", { write: undefined, now: () => 0 }, checkpoint);
+function tallyOf(checkpoint?: ImportCheckpoint): TransferProgressTracker {
+  return new TransferProgressTracker("items", { write: undefined, now: () => 0 }, checkpoint);
 }
 
-export async function runAndSummarize(run: Run, checkpoint?: Checkpoint): Promise<string> {
+export async function runAndSummarize(run: Run, checkpoint?: ImportCheckpoint): Promise<string> {
   const tally = tallyOf(checkpoint);
   await run(tally);
   return tally.summary();

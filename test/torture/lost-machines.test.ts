@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { verifyCluster } from "../../src/cli/cluster/remote-cluster.ts";
+import { verifyReplicasMatch } from "../../src/cli/cluster/remote-cluster.ts";
 import { collectBrokerReport } from "../../src/cluster/broker-report.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { DocumentBank } from "../support/document-bank.ts";
@@ -111,7 +111,7 @@ test("losing two of five machines one after the other loses no acknowledged writ
   await healed(cluster);
   for (const key of acknowledged) assert.ok((await redis.get(key)) === valueOf(key), key);
   await bank.audit();
-  const { text, isEqual } = await verifyCluster(survivor.url(""));
+  const { text, isEqual } = await verifyReplicasMatch(survivor.url(""));
   assert.ok(isEqual, text);
   assert.match(cluster.nodes.map(({ log }) => log).join(""), /Shard \d is joining here/);
   t.diagnostic(`${acknowledged.length} keys, ${bank.acknowledged.length} transfers`);

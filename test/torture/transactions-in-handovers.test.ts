@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { changeShards } from "../../src/cli/cluster/remote-shards.ts";
+import { requestShardAction } from "../../src/cli/cluster/remote-shards.ts";
 import { connect } from "../../src/index.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { longLeaseFlags } from "../support/cluster-deadlines.ts";
@@ -43,7 +43,7 @@ test(`a bank and examples/saas are exact through ${HANDOVERS} handovers`, async 
   const app = await loadSaas(cluster.directory);
   const customers = new SaasCustomers(app, web);
   await Promise.all([bank.open(), app.configure(web)]);
-  await changeShards(first.url(""), "divide", { bucket: "accounts" });
+  await requestShardAction(first.url(""), "divide", { bucket: "accounts" });
   bank.work(worker);
   app.startWorkers(worker);
 
@@ -53,7 +53,7 @@ test(`a bank and examples/saas are exact through ${HANDOVERS} handovers`, async 
     const leader = await leaderOf(shard);
     const others = nodes.filter(({ name }) => name !== leader);
     const node = must(others[Math.floor(random.next() * others.length)]).name;
-    await changeShards(first.url(""), "move", { shard, node });
+    await requestShardAction(first.url(""), "move", { shard, node });
     await cluster.until(async () => (await leaderOf(shard)) === node);
   };
   const load = { isOver: false };

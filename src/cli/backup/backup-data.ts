@@ -21,7 +21,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { withReadOnlyFile } from "../../ports/whole-file.ts";
 import { listRunFiles } from "../../store/runs/run-tree.ts";
-import { backupNode } from "./backup-node.ts";
+import { backupClusterNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
 import { LiveLogCopier } from "./live-log-copier.ts";
 import type { RestoreDependencies } from "../../engine/backup/restore-backup.ts";
@@ -55,7 +55,7 @@ export async function backupDataDirectory(
   try {
     const copyRows = () => copyStore({ dataDir, to }, parts);
     const last = await (directory === undefined
-      ? backupNode({ dataDir, to }, { ...parts, copyRows })
+      ? backupClusterNode({ dataDir, to }, { ...parts, copyRows })
       : copyData({ dataDir, directory, to }, parts));
     await finishDirectoryCopy(disk, to);
     return last;

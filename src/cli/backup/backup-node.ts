@@ -16,7 +16,7 @@ interface NodeBackup {
 }
 
 /** Resolves with the last record in the copy. Throws INVALID_ARGUMENT while the node runs. */
-export async function backupNode(
+export async function backupClusterNode(
   { dataDir, to }: { readonly dataDir: string; readonly to: string },
   { disk, random, copyRows }: NodeBackup,
 ): Promise<number> {

@@ -16,8 +16,8 @@ export async function openBackup(path: string): Promise<NamedBackup> {
   const found = await stat(path).catch(() => undefined);
   if (found === undefined) throw new CronosError("NOT_FOUND", `There is no file ${path}`);
   if (found.isDirectory()) {
-    const way = "it is a directory: start a server on it, or on a copy of it";
-    throw new CronosError("INVALID_ARGUMENT", `${path} is not a backup file: ${way}`);
+    const advice = "it is a directory: start a server on it, or on a copy of it";
+    throw new CronosError("INVALID_ARGUMENT", `${path} is not a backup file: ${advice}`);
   }
   const chunks = createReadStream(path, { highWaterMark: readBytes });
   return { name: path, chunks: withProgress(chunks, shown) };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { resolveBenchOptions } from "./bench-options.ts";
-import { formatProgress, formatResult, isCleanRun } from "./bench-result.ts";
+import { formatProgress, formatResult, isBenchFreeOfErrors } from "./bench-result.ts";
 import type { BenchResult } from "./bench-result.ts";
 
 const percentiles = { p50: 1.234, p95: 12.34, p99: 123.4, max: 1234 };
@@ -60,10 +60,10 @@ test("formatProgress is one line", () => {
   assert.equal(line, expected);
 });
 
-test("isCleanRun is false if any event was lost, early, duplicated, foreign or rejected", () => {
-  assert.ok(isCleanRun(clean));
+test("isBenchFreeOfErrors is false if any event was lost, early, duplicated, foreign or rejected", () => {
+  assert.ok(isBenchFreeOfErrors(clean));
   for (const fault of ["lost", "early", "duplicates", "foreign"]) {
-    assert.ok(!isCleanRun({ ...clean, [fault]: 1 }), fault);
+    assert.ok(!isBenchFreeOfErrors({ ...clean, [fault]: 1 }), fault);
   }
-  assert.ok(!isCleanRun({ ...clean, published: { ...clean.published, failures: 1 } }));
+  assert.ok(!isBenchFreeOfErrors({ ...clean, published: { ...clean.published, failures: 1 } }));
 });

@@ -58,7 +58,7 @@ export interface BenchReporter {
 }
 
 /** Returns true if no event was lost, early, duplicated, rejected or from another publisher. */
-export function isCleanRun(result: BenchResult): boolean {
+export function isBenchFreeOfErrors(result: BenchResult): boolean {
   const { published, delivered } = result;
   const refused = published.refused + published.failures + delivered.ackRefused;
   return result.lost + result.early + result.duplicates + result.foreign + refused === 0;

@@ -13,14 +13,14 @@ export interface BenchTiming {
 }
 
 /** Sends one request and returns the number of operations that it completed. */
-export type LoopRequest = () => Promise<number>;
+export type BenchRequestSender = () => Promise<number>;
 
 /** Returns the commands that a client sends as one pipeline. */
-export type PipelineFactory = () => RespCommand[];
+export type RespPipelineFactory = () => RespCommand[];
 
 export async function measureThroughput(
   timing: BenchTiming,
-  loops: readonly LoopRequest[],
+  loops: readonly BenchRequestSender[],
 ): Promise<number> {
   await runRequestLoops(timing.warmUpMs, loops);
   const began = performance.now();
@@ -29,7 +29,10 @@ export async function measureThroughput(
 }
 
 /** Repeats each loop for `ms`, at least once. Returns the total number of completed operations. */
-export async function runRequestLoops(ms: number, loops: readonly LoopRequest[]): Promise<number> {
+export async function runRequestLoops(
+  ms: number,
+  loops: readonly BenchRequestSender[],
+): Promise<number> {
   let done = 0;
   const began = performance.now();
   const running = loops.map(async (loop) => {
@@ -46,10 +49,10 @@ export async function runRequestLoops(ms: number, loops: readonly LoopRequest[])
  * Returns one loop per connection. An error reply aborts the measurement, because it would
  * otherwise count as a fast command.
  */
-export function createCommandLoops(
+export function createPipelineSenders(
   links: readonly PipelinedRespClient[],
-  pipeline: PipelineFactory,
-): LoopRequest[] {
+  pipeline: RespPipelineFactory,
+): BenchRequestSender[] {
   return links.map((link) => async () => {
     const replies = await link.run(pipeline());
     const refused = replies.find((reply) => reply instanceof RespError);
@@ -59,13 +62,13 @@ export function createCommandLoops(
 }
 
 export async function withRespConnections<T>(
-  place: RespEndpoint,
+  endpoint: RespEndpoint,
   count: number,
   use: (links: readonly PipelinedRespClient[]) => Promise<T>,
 ): Promise<T> {
   const links: PipelinedRespClient[] = [];
   try {
-    while (links.length < count) links.push(await PipelinedRespClient.open(place));
+    while (links.length < count) links.push(await PipelinedRespClient.open(endpoint));
     return await use(links);
   } finally {
     for (const link of links) link.close();

@@ -10,21 +10,21 @@ import {
   formatCpuCost,
 } from "./forwarding-cost.ts";
 import type { ForwardingCost } from "./forwarding-cost.ts";
-import type { MeasurementName } from "./measurements.ts";
+import type { ShardBenchmarkName } from "./measurements.ts";
 import { withTemporaryServer } from "./temporary-server.ts";
 import type { BenchServerAddresses, TemporaryServerOptions } from "./temporary-server.ts";
 import { waitForStableShards } from "./shard-layout.ts";
 import { shardWorkloads } from "./shard-loads.ts";
 import { formatMoveStatistics, measureShardMove } from "./shard-move.ts";
-import type { MoveStatistics } from "./shard-move.ts";
+import type { ShardMoveStatistics } from "./shard-move.ts";
 
 /** The operations per second of each workload, for one number of processes. */
-export type ShardThroughput = { processes: number } & Partial<Record<MeasurementName, number>>;
+export type ShardThroughput = { processes: number } & Partial<Record<ShardBenchmarkName, number>>;
 
 export interface ShardComparisonOptions
   extends Omit<TemporaryServerOptions, "processes">, BenchTiming {
   readonly counts: readonly number[];
-  readonly only: readonly MeasurementName[];
+  readonly only: readonly ShardBenchmarkName[];
   readonly movedBytes: number;
   readonly progress: (line: string) => void;
 }
@@ -32,10 +32,10 @@ export interface ShardComparisonOptions
 export interface ShardComparisonResult {
   readonly throughput: readonly ShardThroughput[];
   readonly forwarding: ForwardingCost | undefined;
-  readonly move: MoveStatistics | undefined;
+  readonly move: ShardMoveStatistics | undefined;
 }
 
-export async function compareShards(
+export async function benchmarkShardCounts(
   comparison: ShardComparisonOptions,
 ): Promise<ShardComparisonResult> {
   const { only, progress } = comparison;
@@ -49,8 +49,8 @@ export async function compareShards(
       return use(server);
     });
   };
-  const ofPair = async <T>(
-    name: MeasurementName,
+  const forTwoProcesses = async <T>(
+    name: ShardBenchmarkName,
     use: (server: BenchServerAddresses) => Promise<T>,
   ) => {
     if (!only.includes(name)) return undefined;
@@ -59,19 +59,21 @@ export async function compareShards(
   };
   const throughput: ShardThroughput[] = [];
   for (const processes of loads.length > 0 ? comparison.counts : []) {
-    const figures: ShardThroughput = { processes };
+    const rates: ShardThroughput = { processes };
     await served(processes, async (server) => {
       for (const { name, title, load } of loads) {
-        const figure = (figures[name] = await load(server, comparison));
+        const figure = (rates[name] = await load(server, comparison));
         progress(`--processes ${processes}: ${rounded(figure)} ${title}`);
       }
     });
-    throughput.push(figures);
+    throughput.push(rates);
   }
-  const forwarding = await ofPair("forwarding", (server) =>
+  const forwarding = await forTwoProcesses("forwarding", (server) =>
     measureForwardingCost(server, comparison),
   );
-  const move = await ofPair("move", (server) => measureShardMove(server, comparison.movedBytes));
+  const move = await forTwoProcesses("move", (server) =>
+    measureShardMove(server, comparison.movedBytes),
+  );
   return { throughput, forwarding, move };
 }
 
@@ -86,8 +88,8 @@ export function formatShardComparison({
       formatCpuCost(cost),
     ];
   });
-  const ofPair = [...costs, ...(move === undefined ? [] : formatMoveStatistics(move))];
-  const tables = [throughputRows(throughput), [["TWO PROCESSES", ""], ...ofPair]];
+  const forTwoProcesses = [...costs, ...(move === undefined ? [] : formatMoveStatistics(move))];
+  const tables = [throughputRows(throughput), [["TWO PROCESSES", ""], ...forTwoProcesses]];
   return tables.flatMap((rows) => (rows.length > 1 ? [formatTable(rows)] : [])).join("\n\n");
 }
 

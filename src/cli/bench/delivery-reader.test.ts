@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { encodeDelivery } from "../../protocols/grpc/messages/encode-delivery.ts";
 import { messageCodecByName } from "../../protocols/grpc/messages/proto-file.ts";
 import { readAckRequest } from "../../protocols/grpc/messages/read-request.ts";
-import { DeliveryReader } from "./delivery-reader.ts";
+import { DeliveryMessageDecoder } from "./delivery-reader.ts";
 
 function delivery(events: readonly object[]) {
   const codec = messageCodecByName("Event");
@@ -17,8 +17,8 @@ function delivery(events: readonly object[]) {
   });
 }
 
-test("DeliveryReader reads numbers and due times, and makes the acknowledgement", () => {
-  const reader = new DeliveryReader("run123");
+test("DeliveryMessageDecoder reads numbers and due times, and makes the acknowledgement", () => {
+  const reader = new DeliveryMessageDecoder("run123");
   const own = { message_id: "run123-0000000042", schedule_ts: 1_700_000_000_000, topic: "t" };
   const events = [
     own,
@@ -36,8 +36,8 @@ test("DeliveryReader reads numbers and due times, and makes the acknowledgement"
   assert.equal(reader.count, 1);
 });
 
-test("DeliveryReader handles deliveries of any size", () => {
-  const reader = new DeliveryReader("run123");
+test("DeliveryMessageDecoder handles deliveries of any size", () => {
+  const reader = new DeliveryMessageDecoder("run123");
   const events = Array.from({ length: 3000 }, (_, number) => {
     return { message_id: `run123-${String(number).padStart(10, "0")}`, schedule_ts: 5 };
   });

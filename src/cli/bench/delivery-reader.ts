@@ -4,7 +4,7 @@
  * fields of an event, as written by publish-request-template.ts. All later fields are skipped.
  */
 import { ProtobufReader } from "../../base/protobuf.ts";
-import { eventIdLength, readEventNumber } from "./publish-request-template.ts";
+import { eventIdLength, parseEventIdSequence } from "./publish-request-template.ts";
 import { frameGrpcMessage } from "./grpc-connection.ts";
 
 const eventTag = (1 << 3) | 2;
@@ -15,7 +15,7 @@ const dueTag = 2 << 3;
 /** AckRequest.success = true. */
 const successField = Buffer.from([3 << 3, 1]);
 
-export class DeliveryReader {
+export class DeliveryMessageDecoder {
   /** The number of events in the delivery that was read last. */
   count = 0;
   /**
@@ -54,7 +54,7 @@ export class DeliveryReader {
     if (reader.tag() === idTag && reader.varint() === this.#idBytes) {
       const idAt = reader.at;
       const isOwn = message.compare(this.#run, 0, this.#run.length, idAt, idAt + this.#run.length);
-      if (isOwn === 0) number = readEventNumber(message, idAt + this.#run.length);
+      if (isOwn === 0) number = parseEventIdSequence(message, idAt + this.#run.length);
       reader.at = idAt + this.#idBytes;
       if (reader.tag() === dueTag) due = reader.varint();
     }

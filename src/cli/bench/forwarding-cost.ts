@@ -9,14 +9,14 @@
 import { assert, must } from "../../base/assert.ts";
 import type { RespCommand, PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import {
-  createCommandLoops,
+  createPipelineSenders,
   parseRespAddress,
   runRequestLoops,
   withRespConnections,
 } from "./closed-loops.ts";
 import type { BenchTiming } from "./closed-loops.ts";
 import type { BenchServerAddresses } from "./temporary-server.ts";
-import { fetchKeyPortLookup } from "./shard-layout.ts";
+import { fetchKeyToShardPortMapper } from "./shard-layout.ts";
 import { randomBenchKey, BENCH_KEY_COUNT, BENCH_HASH_TAGS, BENCH_VALUE } from "./shard-loads.ts";
 
 const CLIENTS = 50;
@@ -46,7 +46,7 @@ export async function measureForwardingCost(
   timing: BenchTiming,
 ): Promise<ForwardingCost> {
   const shared = parseRespAddress(server.resp);
-  const portOf = await fetchKeyPortLookup(server);
+  const portOf = await fetchKeyToShardPortMapper(server);
   const [tag, otherTag] = BENCH_HASH_TAGS;
   assert(portOf(tag) !== portOf(otherTag), "The tags must be on two shards");
   const measure = async (clients: Clients): Promise<ForwardingCost> => {
@@ -82,7 +82,7 @@ async function costOf(
 ): Promise<CommandCpuCost | null> {
   const pipeline = (): RespCommand[] => Array.from({ length: FORWARDING_PIPELINE_DEPTH }, command);
   const run = (way: keyof CommandCpuCost, ms: number) =>
-    runRequestLoops(ms, createCommandLoops(clients[way], pipeline));
+    runRequestLoops(ms, createPipelineSenders(clients[way], pipeline));
   const used = async () =>
     parseCpuMicros(String(await must(clients.observer[0]).request(["INFO", "cpu"])));
   for (const way of ways) await run(way, timing.warmUpMs / ways.length);

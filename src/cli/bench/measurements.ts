@@ -3,7 +3,7 @@
  * parsing flags does not import the workloads.
  */
 
-export const measurementNames = [
+export const shardBenchmarkNames = [
   "sets",
   "transactions",
   "events",
@@ -12,4 +12,4 @@ export const measurementNames = [
   "forwarding",
   "move",
 ] as const;
-export type MeasurementName = (typeof measurementNames)[number];
+export type ShardBenchmarkName = (typeof shardBenchmarkNames)[number];

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { resolveBenchOptions } from "./bench-options.ts";
-import { createPacer } from "./pacer.ts";
-import { EventTally } from "./tally.ts";
+import { createPublishPacer } from "./pacer.ts";
+import { EventDeliveryCounter } from "./tally.ts";
 
-test("createPacer() starts calls at its rate until the duration is over", async (t) => {
+test("createPublishPacer() starts calls at its rate until the duration is over", async (t) => {
   let now = 0;
   t.mock.method(performance, "now", () => now);
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const options = resolveBenchOptions("lag", { rate: 5_000, batch: 100, durationMs: 300 });
-  const next = createPacer(options, new EventTally());
+  const next = createPublishPacer(options, new EventDeliveryCounter());
   const starts: number[] = [];
   const publishing = (async () => {
     while (await next()) starts.push(now);

@@ -3,16 +3,16 @@
  * or event limit is reached.
  */
 import type { BenchOptions } from "./bench-options.ts";
-import type { EventTally } from "./tally.ts";
+import type { EventDeliveryCounter } from "./tally.ts";
 
 /**
  * Returns a function that waits until the next call is due, and returns false when the run is over.
  * At a fixed rate the start times are set in advance, so missed calls are sent immediately and a
  * slow server does not lower the load.
  */
-export function createPacer(
+export function createPublishPacer(
   options: Pick<BenchOptions, "batch" | "durationMs" | "events" | "rate">,
-  tally: Pick<EventTally, "taken">,
+  tally: Pick<EventDeliveryCounter, "taken">,
 ): () => boolean | Promise<boolean> {
   const start = performance.now();
   const isOver = (): boolean =>
@@ -20,10 +20,10 @@ export function createPacer(
       ? tally.taken >= options.events
       : performance.now() - start >= options.durationMs;
   if (options.rate === 0) return () => !isOver();
-  const turnMs = (options.batch * 1000) / options.rate;
-  let turns = 0;
+  const intervalMs = (options.batch * 1000) / options.rate;
+  let callCount = 0;
   return async () => {
-    const waitMs = start + turns++ * turnMs - performance.now();
+    const waitMs = start + callCount++ * intervalMs - performance.now();
     if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
     return !isOver();
   };

@@ -5,7 +5,7 @@ import { messageCodecByName } from "../../protocols/grpc/messages/proto-file.ts"
 import {
   PublishRequestTemplate,
   eventIdLength,
-  readEventNumber,
+  parseEventIdSequence,
 } from "./publish-request-template.ts";
 
 const options = { run: "abc123", topic: "bench-abc123", payloadBytes: 256, count: 100 };
@@ -41,8 +41,8 @@ test("PublishRequestTemplate of one event is a PublishRequest", () => {
   assert.equal(event.message_id, "abc123-0000000007");
 });
 
-test("readEventNumber reads the number of an id, -1 for anything else", () => {
-  assert.equal(readEventNumber(Buffer.from("x0000000042"), 1), 42);
-  assert.equal(readEventNumber(Buffer.from("x00000000a2"), 1), -1);
-  assert.equal(readEventNumber(Buffer.from("x0000"), 1), -1);
+test("parseEventIdSequence reads the number of an id, -1 for anything else", () => {
+  assert.equal(parseEventIdSequence(Buffer.from("x0000000042"), 1), 42);
+  assert.equal(parseEventIdSequence(Buffer.from("x00000000a2"), 1), -1);
+  assert.equal(parseEventIdSequence(Buffer.from("x0000"), 1), -1);
 });

@@ -55,7 +55,7 @@ export class PublishRequestTemplate {
 }
 
 /** Parses the ten digits of an event id at offset `at`. Returns -1 if they are not all digits. */
-export function readEventNumber(bytes: Uint8Array, at: number): number {
+export function parseEventIdSequence(bytes: Uint8Array, at: number): number {
   let value = 0;
   for (let i = at; i < at + numberDigits; i++) {
     const digit = (bytes[i] as number) - 48;

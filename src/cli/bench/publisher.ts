@@ -10,7 +10,7 @@ import type { BenchOptions } from "./bench-options.ts";
 import { PublishRequestTemplate } from "./publish-request-template.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
-import type { EventTally } from "./tally.ts";
+import type { EventDeliveryCounter } from "./tally.ts";
 
 const paths = {
   batch: "/cronos_db.EventService/PublishBatch",
@@ -26,7 +26,7 @@ export interface PublisherState {
   readonly options: BenchOptions;
   readonly run: string;
   nextTopic(): string;
-  readonly tally: EventTally;
+  readonly tally: EventDeliveryCounter;
   readonly latency: Histogram;
   /** Returns the due time, in Unix milliseconds, for events that are published now. */
   dueAt(): number;

@@ -7,7 +7,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { listenGrpc } from "../../protocols/grpc/listen.ts";
 import type { BenchOptions, BenchProfile } from "./bench-options.ts";
 import { resolveBenchOptions, benchProfiles } from "./bench-options.ts";
-import { isCleanRun } from "./bench-result.ts";
+import { isBenchFreeOfErrors } from "./bench-result.ts";
 import { runBench } from "./run-bench.ts";
 
 async function serve(t: TestContext) {
@@ -44,7 +44,7 @@ for (const profile of Object.keys(benchProfiles) as BenchProfile[]) {
     const { address } = await serve(t);
     const options = resolveBenchOptions(profile, { ...small, events: counts[profile], address });
     const result = await runBench(options, silent);
-    assert.ok(isCleanRun(result), JSON.stringify(result));
+    assert.ok(isBenchFreeOfErrors(result), JSON.stringify(result));
     assert.equal(result.published.events, counts[profile]);
     assert.equal(result.delivered.acknowledged, result.published.events);
     const perCall = result.published.events / options.batch;

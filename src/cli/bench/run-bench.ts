@@ -12,12 +12,12 @@ import type { BenchOptions } from "./bench-options.ts";
 import type { BenchReporter, BenchResult } from "./bench-result.ts";
 import { GrpcConnection, frameGrpcMessage } from "./grpc-connection.ts";
 import { Histogram } from "./histogram.ts";
-import { createPacer } from "./pacer.ts";
+import { createPublishPacer } from "./pacer.ts";
 import { percentilesOfHistogram } from "./percentiles.ts";
 import type { PublisherState } from "./publisher.ts";
 import { runUnaryPublisher, runStreamPublisher } from "./publisher.ts";
 import { Subscriber } from "./subscriber.ts";
-import { EventTally } from "./tally.ts";
+import { EventDeliveryCounter } from "./tally.ts";
 
 const progressMs = 1_000;
 
@@ -42,7 +42,7 @@ class Bench {
   readonly #reporter: BenchReporter;
   readonly #run = randomBytes(3).toString("hex");
   readonly #topics: readonly string[];
-  readonly #tally = new EventTally();
+  readonly #tally = new EventDeliveryCounter();
   readonly #latency = new Histogram();
   readonly #lag = new Histogram();
   readonly #connections: GrpcConnection[] = [];
@@ -62,15 +62,15 @@ class Bench {
     await this.#prepare();
     const startedAt = Date.now();
     const dueAt = startedAt + this.#options.delayMs;
-    let turn = 0;
+    let topicIndex = 0;
     const job: PublisherState = {
       options: this.#options,
       run: this.#run,
-      nextTopic: () => this.#topics[turn++ % this.#topics.length] ?? "",
+      nextTopic: () => this.#topics[topicIndex++ % this.#topics.length] ?? "",
       tally: this.#tally,
       latency: this.#latency,
       dueAt: () => (this.#options.sameDue ? dueAt : Date.now() + this.#options.delayMs),
-      next: createPacer(this.#options, this.#tally),
+      next: createPublishPacer(this.#options, this.#tally),
       calls: 0,
       refused: 0,
       failures: 0,

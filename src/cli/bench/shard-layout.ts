@@ -40,7 +40,7 @@ export async function waitForStableShards(
 }
 
 /** Returns a function that maps a key to the port of the shard that currently owns it. */
-export async function fetchKeyPortLookup(
+export async function fetchKeyToShardPortMapper(
   server: BenchServerAddresses,
 ): Promise<(key: string) => number> {
   const link = await PipelinedRespClient.open(parseRespAddress(server.resp));

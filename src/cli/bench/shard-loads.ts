@@ -3,14 +3,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
 import { HttpClient } from "../http-client.ts";
 import { resolveBenchOptions } from "./bench-options.ts";
-import { isCleanRun } from "./bench-result.ts";
+import { isBenchFreeOfErrors } from "./bench-result.ts";
 import {
-  createCommandLoops,
+  createPipelineSenders,
   measureThroughput,
   parseRespAddress,
   withRespConnections,
 } from "./closed-loops.ts";
-import type { PipelineFactory, BenchTiming } from "./closed-loops.ts";
+import type { RespPipelineFactory, BenchTiming } from "./closed-loops.ts";
 import type { BenchServerAddresses } from "./temporary-server.ts";
 import { runBench } from "./run-bench.ts";
 
@@ -65,8 +65,12 @@ const events: ShardWorkload = async (server, timing) => {
   const running = runBench(resolveBenchOptions("harness", { address, ...load, ...times }), {
     progress: (progress) => void (progress.elapsedMs <= timing.warmUpMs && (warm = progress)),
   });
-  const [result] = await Promise.all([running, distributeTopics(server, load.topics, running)]);
-  if (!isCleanRun(result)) throw new CronosError("UNAVAILABLE", "The server has refused events");
+  const [result] = await Promise.all([
+    running,
+    balanceTopicsAcrossShards(server, load.topics, running),
+  ]);
+  if (!isBenchFreeOfErrors(result))
+    throw new CronosError("UNAVAILABLE", "The server has refused events");
   const { published } = result;
   return ((published.events - warm.stored) * 1_000) / (published.ms - warm.elapsedMs);
 };
@@ -112,7 +116,7 @@ export const shardWorkloads = [
  * Waits until `count` topics exist, then distributes them evenly across the shards. The server's
  * automatic balancing would take longer. Gives up when `load` settles.
  */
-export async function distributeTopics(
+export async function balanceTopicsAcrossShards(
   server: Pick<BenchServerAddresses, "http">,
   count: number,
   load: Promise<unknown>,
@@ -142,11 +146,11 @@ function commands(
   load: {
     readonly timing: BenchTiming;
     readonly clients: number;
-    readonly pipeline: PipelineFactory;
+    readonly pipeline: RespPipelineFactory;
   },
 ): Promise<number> {
   return withRespConnections(parseRespAddress(resp), load.clients, (links) => {
-    return measureThroughput(load.timing, createCommandLoops(links, load.pipeline));
+    return measureThroughput(load.timing, createPipelineSenders(links, load.pipeline));
   });
 }
 

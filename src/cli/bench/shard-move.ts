@@ -4,13 +4,13 @@ import { performance } from "node:perf_hooks";
 import { must } from "../../base/assert.ts";
 import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
-import { changeShards } from "../cluster/remote-shards.ts";
+import { requestShardAction } from "../cluster/remote-shards.ts";
 import { PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import type { RespEndpoint } from "../transfer/pipelined-resp-client.ts";
 import { parseRespAddress, withRespConnections } from "./closed-loops.ts";
 import { Histogram } from "./histogram.ts";
 import type { BenchServerAddresses } from "./temporary-server.ts";
-import { fetchKeyPortLookup, waitForStableShards } from "./shard-layout.ts";
+import { fetchKeyToShardPortMapper, waitForStableShards } from "./shard-layout.ts";
 import { BENCH_HASH_TAGS } from "./shard-loads.ts";
 
 const CLIENTS = 8;
@@ -19,7 +19,7 @@ const FILL_BATCH_SIZE = 100;
 /** The timeout for moving a shard's keys: one minute, plus the time that they take at 1 MB/s. */
 const MOVE_MS_MAX = { least: 60_000, perKey: 10 } as const;
 
-export interface MoveStatistics {
+export interface ShardMoveStatistics {
   /** The total size of the moved values. */
   readonly bytes: number;
   readonly seconds: number;
@@ -35,7 +35,7 @@ export interface MoveStatistics {
   readonly maxMs: number;
 }
 
-export interface KeyTrafficState {
+export interface ReadWriteLoadState {
   readonly place: RespEndpoint;
   readonly keys: readonly string[];
   readonly times: Histogram;
@@ -50,14 +50,20 @@ export interface KeyTrafficState {
 export async function measureShardMove(
   server: BenchServerAddresses,
   bytes: number,
-): Promise<MoveStatistics> {
-  const place = parseRespAddress(server.resp);
+): Promise<ShardMoveStatistics> {
+  const endpoint = parseRespAddress(server.resp);
   const keys = await keysOfFirstShard(server, Math.ceil(bytes / VALUE_BYTES));
-  await withRespConnections(place, 1, ([link]) => fill(must(link), keys));
-  const use: KeyTrafficState = { place, keys, times: new Histogram(), isOver: false, failed: 0 };
+  await withRespConnections(endpoint, 1, ([link]) => fill(must(link), keys));
+  const use: ReadWriteLoadState = {
+    place: endpoint,
+    keys,
+    times: new Histogram(),
+    isOver: false,
+    failed: 0,
+  };
   const began = performance.now();
   const move = async (): Promise<number> => {
-    await changeShards(`http://${server.http}`, "move", {
+    await requestShardAction(`http://${server.http}`, "move", {
       shard: 1,
       slots: `0-${HASH_SLOT_COUNT - 1}`,
     });
@@ -68,7 +74,7 @@ export async function measureShardMove(
     throw new CronosError("UNAVAILABLE", text);
   };
   const moving = move().finally(() => (use.isOver = true));
-  const clients = Array.from({ length: CLIENTS }, () => runKeyTraffic(use));
+  const clients = Array.from({ length: CLIENTS }, () => runReadWriteLoad(use));
   const [seconds] = await Promise.all([moving, ...clients]);
   const { times, failed } = use;
   const ms = { p50Ms: times.percentile(0.5), p99Ms: times.percentile(0.99), maxMs: times.max };
@@ -79,7 +85,7 @@ export async function measureShardMove(
  * Returns `count` keys distributed over the slots of shard 0, as an application's keys would be.
  */
 async function keysOfFirstShard(server: BenchServerAddresses, count: number): Promise<string[]> {
-  const portOf = await fetchKeyPortLookup(server);
+  const portOf = await fetchKeyToShardPortMapper(server);
   const port = portOf(BENCH_HASH_TAGS[0]);
   const keys: string[] = [];
   for (let at = 0; keys.length < count; at++) {
@@ -99,7 +105,7 @@ async function fill(link: PipelinedRespClient, keys: readonly string[]): Promise
 /**
  * Runs one client that alternates reads and writes. Both replies show whether the value is intact.
  */
-export async function runKeyTraffic(use: KeyTrafficState): Promise<void> {
+export async function runReadWriteLoad(use: ReadWriteLoadState): Promise<void> {
   let link: PipelinedRespClient | undefined;
   for (let isWrite = false; !use.isOver; isWrite = !isWrite) {
     link ??= await PipelinedRespClient.open(use.place);
@@ -115,7 +121,7 @@ export async function runKeyTraffic(use: KeyTrafficState): Promise<void> {
 }
 
 /** Formats the result as table rows of a label and a value. */
-export function formatMoveStatistics(move: MoveStatistics): [string, string][] {
+export function formatMoveStatistics(move: ShardMoveStatistics): [string, string][] {
   const [p50, p99, max] = [move.p50Ms, move.p99Ms, move.maxMs].map((ms) => `${ms.toFixed(1)} ms`);
   const megabytes = Number((move.bytes / 2 ** 20).toFixed(1));
   return [

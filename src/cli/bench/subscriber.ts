@@ -5,10 +5,10 @@
 import type { ClientHttp2Stream } from "node:http2";
 import type { CronosError } from "../../base/errors.ts";
 import { ProtobufReader, encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
-import { DeliveryReader } from "./delivery-reader.ts";
+import { DeliveryMessageDecoder } from "./delivery-reader.ts";
 import { GrpcConnection, frameGrpcMessage } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
-import type { EventTally } from "./tally.ts";
+import type { EventDeliveryCounter } from "./tally.ts";
 
 const successTag = 1 << 3;
 
@@ -17,7 +17,7 @@ export interface SubscriberOptions {
   readonly topic: string;
   readonly run: string;
   readonly credits: number;
-  readonly tally: EventTally;
+  readonly tally: EventDeliveryCounter;
   /** The histogram of each event's delay from its due time to its receipt. */
   readonly lag: Histogram;
   /** Called if a stream fails before close(). */
@@ -32,7 +32,7 @@ export class Subscriber {
   lastAckAt = 0;
   readonly #options: SubscriberOptions;
   readonly #connection: GrpcConnection;
-  readonly #reader: DeliveryReader;
+  readonly #reader: DeliveryMessageDecoder;
   readonly #acks: ClientHttp2Stream;
   readonly #deliveries: ClientHttp2Stream;
   /** The number of events in each acknowledgement that is in flight. */
@@ -44,7 +44,7 @@ export class Subscriber {
   private constructor(options: SubscriberOptions, connection: GrpcConnection) {
     this.#options = options;
     this.#connection = connection;
-    this.#reader = new DeliveryReader(options.run);
+    this.#reader = new DeliveryMessageDecoder(options.run);
     const ended = (failure: CronosError | undefined): void => {
       if (!this.#closed && failure !== undefined) options.failed(failure);
     };

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EventTally } from "./tally.ts";
+import { EventDeliveryCounter } from "./tally.ts";
 
-test("EventTally counts lost, early, repeated and foreign events exactly", () => {
-  const tally = new EventTally();
+test("EventDeliveryCounter counts lost, early, repeated and foreign events exactly", () => {
+  const tally = new EventDeliveryCounter();
   assert.equal(tally.take(3_000_000), 0);
   assert.equal(tally.take(10), 3_000_000);
   tally.markStored(0, 3);

@@ -8,7 +8,7 @@
 const storedBit = 0x80;
 const receivedMask = 0x7f;
 
-export class EventTally {
+export class EventDeliveryCounter {
   #events = new Uint8Array(1 << 20);
   #next = 0;
   stored = 0;

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { longTimeoutOptions } from "../../../test/support/cluster-deadlines.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { connectNats } from "../../log/jetstream/connect-nats.ts";
-import { LocalBrokers } from "./local-brokers.ts";
+import { LocalNatsCluster } from "./local-brokers.ts";
 
-test("LocalBrokers runs three servers, one of which can be killed and started again", async (t) => {
+test("LocalNatsCluster runs three servers, one of which can be killed and started again", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const brokers = await LocalBrokers.start(program);
+  const brokers = await LocalNatsCluster.start(program);
   t.after(() => brokers.stop());
   const [first = ""] = brokers.serverNames;
   await brokers.kill(first);

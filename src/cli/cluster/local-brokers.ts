@@ -40,7 +40,7 @@ export interface NatsTlsFiles {
 }
 
 /** Routes the traffic between the servers through proxies, to test network failures. */
-export interface BrokerRoutes {
+export interface NatsRouteProxies {
   /**
    * Returns the address that server `from` uses to reach server `to`, which listens on `address`.
    */
@@ -52,9 +52,9 @@ export interface BrokerRoutes {
   readonly advertised: string;
 }
 
-export interface BrokerOptions {
+export interface LocalNatsClusterOptions {
   readonly access?: NatsUser | NatsAccounts | NatsTlsFiles;
-  readonly between?: BrokerRoutes;
+  readonly between?: NatsRouteProxies;
   /**
    * Runs the servers in separate process groups, so that Ctrl-C does not stop them before their
    * clients.
@@ -78,7 +78,7 @@ interface ServerPlan {
 /**
  * A local NATS cluster. start() launches the servers, and stop() kills them and removes their data.
  */
-export class LocalBrokers {
+export class LocalNatsCluster {
   readonly #program: string;
   readonly #directory: string;
   readonly #plans: readonly ServerPlan[];
@@ -98,10 +98,13 @@ export class LocalBrokers {
    * Starts all servers and waits until JetStream has a leader and every server is part of it.
    * `program`: the path of nats-server (real-server.ts finds it).
    */
-  static async start(program: string, options: BrokerOptions = {}): Promise<LocalBrokers> {
+  static async start(
+    program: string,
+    options: LocalNatsClusterOptions = {},
+  ): Promise<LocalNatsCluster> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await LocalBrokers.#startOnce(program, options);
+        return await LocalNatsCluster.#startOnce(program, options);
       } catch (error) {
         // Retry, because another process may have taken one of the chosen ports.
         if (attempt === ATTEMPTS_MAX) throw error;
@@ -109,11 +112,14 @@ export class LocalBrokers {
     }
   }
 
-  static async #startOnce(program: string, options: BrokerOptions): Promise<LocalBrokers> {
+  static async #startOnce(
+    program: string,
+    options: LocalNatsClusterOptions,
+  ): Promise<LocalNatsCluster> {
     const version = await natsVersion(program);
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-nats-"));
     const plans = await planServers(directory, version, options);
-    const cluster = new LocalBrokers(program, directory, plans);
+    const cluster = new LocalNatsCluster(program, directory, plans);
     try {
       for (const plan of plans) cluster.#spawn(plan);
       await Promise.race([Promise.all(plans.map(waitUntilHealthy)), cluster.#endedEarly()]);
@@ -217,7 +223,13 @@ export async function natsVersion(program: string): Promise<string> {
 async function planServers(
   directory: string,
   version: string,
-  { access, between, isDetached = false, storeMax = "2GB", serverCount = 3 }: BrokerOptions,
+  {
+    access,
+    between,
+    isDetached = false,
+    storeMax = "2GB",
+    serverCount = 3,
+  }: LocalNatsClusterOptions,
 ): Promise<ServerPlan[]> {
   const ports = await Promise.all(Array.from({ length: serverCount * 3 }, reservePort));
   const plans: ServerPlan[] = [];
@@ -235,7 +247,7 @@ async function planServers(
   for (const plan of plans) {
     const storeDirectory = join(directory, plan.name);
     await mkdir(storeDirectory);
-    const place = {
+    const serverSettings = {
       name: `"${plan.name}"`,
       listen: `127.0.0.1:${plan.clientPort}`,
       monitor: `127.0.0.1:${plan.monitorPort}`,
@@ -246,7 +258,10 @@ async function planServers(
       cluster: between ? ["no_advertise: true", `advertise: "${between.advertised}"`] : [],
     };
     const log = `log_file: ${quoteNatsString(join(storeDirectory, "server.log"))}\n`;
-    await writeFile(plan.configPath, buildNatsConfig(place, version) + log + accessText(access));
+    await writeFile(
+      plan.configPath,
+      buildNatsConfig(serverSettings, version) + log + accessText(access),
+    );
   }
   return plans;
 }
@@ -255,7 +270,7 @@ async function planServers(
 async function routesOf(
   { name }: ServerPlan,
   plans: readonly ServerPlan[],
-  between: BrokerRoutes | undefined,
+  between: NatsRouteProxies | undefined,
 ): Promise<string[]> {
   const routes: string[] = [];
   for (const other of plans) {
@@ -266,7 +281,7 @@ async function routesOf(
   return routes;
 }
 
-function accessText(access: BrokerOptions["access"]): string {
+function accessText(access: LocalNatsClusterOptions["access"]): string {
   if (access === undefined) return "";
   if ("accounts" in access) {
     const accounts = access.accounts.map(({ user, password }) => {

@@ -26,22 +26,22 @@ export interface NatsServerSettings {
  * Returns the configuration file. Pass the nats-server `version` to omit settings that old versions
  * reject.
  */
-export function buildNatsConfig(place: NatsServerSettings, version = ""): string {
-  const { jetstream = [], cluster = [] } = place;
+export function buildNatsConfig(settings: NatsServerSettings, version = ""): string {
+  const { jetstream = [], cluster = [] } = settings;
   const sync = [
     "# Without this, a power cut loses acknowledged writes. nats-server 2.9 refuses the line.",
     "sync_interval: always",
   ];
-  const directory = `store_dir: ${quoteNatsString(place.storeDirectory)}`;
-  const store = [directory, ...(isBeforeSync(version) ? [] : sync)];
-  const routes = `routes: [${place.routes.map((route) => `"nats://${route}"`).join(", ")}]`;
-  return `server_name: ${place.name}
-listen: "${place.listen}"
-http: "${place.monitor}"
+  const directory = `store_dir: ${quoteNatsString(settings.storeDirectory)}`;
+  const store = [directory, ...(lacksSyncOption(version) ? [] : sync)];
+  const routes = `routes: [${settings.routes.map((route) => `"nats://${route}"`).join(", ")}]`;
+  return `server_name: ${settings.name}
+listen: "${settings.listen}"
+http: "${settings.monitor}"
 max_payload: 8MB
 
 ${block("jetstream", [...store, ...jetstream])}
-${block("cluster", ["name: cronosdb", `listen: "${place.routeListen}"`, routes, ...cluster])}`;
+${block("cluster", ["name: cronosdb", `listen: "${settings.routeListen}"`, routes, ...cluster])}`;
 }
 
 /**
@@ -51,7 +51,7 @@ export function quoteNatsString(text: string): string {
   return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
 
-function isBeforeSync(version: string): boolean {
+function lacksSyncOption(version: string): boolean {
   return /^(?:1\.|2\.\d\.)/.test(version);
 }
 

@@ -11,7 +11,7 @@ export interface ClusterAndShardStatus {
 }
 
 /** Throws INVALID_ARGUMENT if the server is neither sharded nor part of a cluster. */
-export async function readStatus(url: string): Promise<ClusterAndShardStatus> {
+export async function fetchClusterAndShardStatus(url: string): Promise<ClusterAndShardStatus> {
   let cluster: ClusterStatus;
   try {
     cluster = await fetchClusterStatus(url);
@@ -33,7 +33,7 @@ async function shardsAt(url: string): Promise<ShardsStatus | undefined> {
   return status?.shards.length === 0 ? undefined : status;
 }
 
-export function formatStatus({ cluster, shards }: ClusterAndShardStatus): string {
+export function formatClusterAndShardStatus({ cluster, shards }: ClusterAndShardStatus): string {
   const parts = [cluster && formatClusterStatus(cluster), shards && formatShardsStatus(shards)];
   return parts.filter((part) => part !== undefined).join("\n\n");
 }

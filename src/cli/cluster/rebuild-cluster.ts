@@ -30,24 +30,24 @@ const clock = new RealClock();
 export async function rebuildCluster(config: ServerConfig, isConfirmed: boolean) {
   const { cluster, dataDir } = config;
   if (cluster === undefined) throw refused("--cluster must name the NATS servers");
-  const placeOf = (shard: number) => ({
+  const joinOptionsOf = (shard: number) => ({
     ...clusterJoinOptions(config, cluster, shard),
     isReader: true,
   });
   // Fails if the directory is in use, or has no database.
   const { lost } = await repairDirectory(dataDir, false);
-  const meta = await connectNode(placeOf(0));
+  const meta = await connectNode(joinOptionsOf(0));
   await refuseLeader(meta, cluster.deadlines.leaseMs).finally(() => meta.close());
   const whole = [];
   for (const shard of await shardsOfNode(disk, dataDir)) {
-    const connection = await connectNode(placeOf(shard));
+    const connection = await connectNode(joinOptionsOf(shard));
     const path = shardDirectory(dataDir, shard);
     whole.push(await hasRecordsOf(path, connection).finally(() => connection.close()));
   }
   if (whole.length > 0 && !whole.includes(false)) {
     throw refused(`The NATS servers have all records of ${dataDir}: start the node as usual`);
   }
-  const streams = await removeStreams(placeOf(0), !isConfirmed);
+  const streams = await removeStreams(joinOptionsOf(0), !isConfirmed);
   if (!isConfirmed) {
     const losses = [...lost, ...streams.map((name) => `Stream ${name}`)];
     return [...losses.map((loss) => `WOULD BE LOST ${loss}`), "Nothing was changed: add --yes"];

@@ -4,7 +4,7 @@ import { extractErrorMessage } from "../http-client-response.ts";
 import { HttpClient } from "../http-client.ts";
 import type { HttpRequest } from "../http-client.ts";
 import { resolveLogin, urlWithoutCredentials as shown, parseServerUrl } from "../http-target.ts";
-import type { StreamCopy } from "../../cluster/broker-findings.ts";
+import type { StreamReplicaStatus } from "../../cluster/broker-findings.ts";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
 
@@ -12,7 +12,7 @@ const RESPONSE_TIMEOUT_MS = 30_000;
 const NOT_COMPARED = "not all rows could be compared: the node is joining, stopped or overloaded";
 
 /** The NATS servers that keep the log. */
-export interface ClusterBrokers {
+export interface NatsBrokersStatus {
   readonly servers: readonly {
     readonly address: string;
     readonly version?: string;
@@ -29,18 +29,18 @@ interface BrokerStream {
   readonly copies: number;
   readonly wanted: number;
   /** The state of each replica. Older server versions do not report it. */
-  readonly replicas?: readonly StreamCopy[];
+  readonly replicas?: readonly StreamReplicaStatus[];
 }
 
 export interface ClusterStatus extends ClusterView {
-  readonly brokers: ClusterBrokers;
+  readonly brokers: NatsBrokersStatus;
 }
 
 export async function fetchClusterStatus(url: string): Promise<ClusterStatus> {
   const view = (await requestJson(url, "/api/v1/cluster")) as ClusterView;
   if (view.nodes.length > 0) {
     const brokers = await requestJson(url, "/api/v1/cluster/brokers");
-    return { ...view, brokers: brokers as ClusterBrokers };
+    return { ...view, brokers: brokers as NatsBrokersStatus };
   }
   throw new CronosError("INVALID_ARGUMENT", `The server at ${shown(url)} is not part of a cluster`);
 }
@@ -54,7 +54,9 @@ export async function transferLeadership(url: string, to: string | undefined): P
 /**
  * Compares the rows of all nodes. Returns the text to print and whether the nodes are identical.
  */
-export async function verifyCluster(url: string): Promise<{ text: string; isEqual: boolean }> {
+export async function verifyReplicasMatch(
+  url: string,
+): Promise<{ text: string; isEqual: boolean }> {
   const problems = new Set<string>();
   let rows = 0;
   let after: string | undefined;

@@ -23,7 +23,7 @@ export async function fetchShardsStatus(url: string): Promise<ShardsStatus> {
   return (await requestJson(url, "/api/v1/shards")) as ShardsStatus;
 }
 
-export async function changeShards(url: string, action: ShardAction, wanted: object) {
+export async function requestShardAction(url: string, action: ShardAction, wanted: object) {
   const request = { method: "POST", body: action === "rebalance" ? undefined : wanted } as const;
   return (await requestJson(url, `/api/v1/shards/${action}`, request)) as ShardsStatus;
 }
@@ -42,23 +42,24 @@ export async function waitForShardMoves({
   tell,
 }: MoveWaitOptions): Promise<ShardsStatus> {
   const alive = clock.keepAlive();
-  let heardAt = clock.monotonic();
+  let lastResponseAt = clock.monotonic();
   let fineAt = clock.monotonic();
-  let told = "";
+  let lastReported = "";
   try {
     for (; ; await sleep(clock, POLL_MS)) {
       const status = await read().catch((error: unknown) => {
-        if (clock.monotonic() - heardAt < SILENT_MS_MAX) return undefined;
+        if (clock.monotonic() - lastResponseAt < SILENT_MS_MAX) return undefined;
         const { message } = toCronosError(error);
         throw new CronosError("UNAVAILABLE", `The change is stored and continues. ${message}`);
       });
       if (status === undefined) continue;
-      heardAt = clock.monotonic();
+      lastResponseAt = clock.monotonic();
       const down = status.shards.find(({ isUp }) => !isUp);
       if (!status.isMoving && down === undefined) return status;
       const problem = status.problem ?? (down && `Shard ${down.shard} is not running`);
-      if (problem === undefined) fineAt = heardAt;
-      else if (problem !== told && heardAt - fineAt >= PROBLEM_MS) tell((told = problem));
+      if (problem === undefined) fineAt = lastResponseAt;
+      else if (problem !== lastReported && lastResponseAt - fineAt >= PROBLEM_MS)
+        tell((lastReported = problem));
     }
   } finally {
     alive.cancel();
@@ -75,8 +76,8 @@ export async function waitForTopicMove(
   for (;;) {
     const status = await waitForShardMoves(waiting);
     if (status.problem !== undefined) return status;
-    const asked = await waiting.again();
-    if (!asked.isMoving) return asked;
+    const retriedStatus = await waiting.again();
+    if (!retriedStatus.isMoving) return retriedStatus;
   }
 }
 
@@ -86,10 +87,10 @@ export function formatShardsStatus(status: ShardsStatus): string {
   const hasNodes = shards.some(({ leader }) => leader !== undefined);
   const titles = ["SHARD", "STATE", "SLOTS", "KEYS", "TOPICS", "DISK", "LEADER", "FOLLOWERS"];
   const rows = [titles, ...shards.map(rowOf)].map((row) => (hasNodes ? row : row.slice(0, -2)));
-  const places = zones.map(({ node, zone }) => `${node} ${zone}`);
+  const zoneLabels = zones.map(({ node, zone }) => `${node} ${zone}`);
   const notes = [
     ...(replicas === undefined ? [] : replicaNotes(shards, replicas)),
-    ...(zones.length > 0 ? [`Zones: ${places.join(", ")}`] : []),
+    ...(zones.length > 0 ? [`Zones: ${zoneLabels.join(", ")}`] : []),
     ...(drainedNodes.length > 0 ? [`Drained: ${drainedNodes.join(", ")}`] : []),
     ...(isMoving ? [problem === undefined ? "Moving" : `Move is blocked: ${problem}`] : []),
     ...shards.flatMap(({ shard, problems = [] }) => {

@@ -15,7 +15,7 @@ import { CronosError } from "../../base/errors.ts";
 import { natsDownloadUrl, natsVersionWarning } from "../../cluster/broker-findings.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { waitForShutdownSignal } from "../../server/shutdown-signal.ts";
-import { LocalBrokers, natsVersion } from "./local-brokers.ts";
+import { LocalNatsCluster, natsVersion } from "./local-brokers.ts";
 
 const names = ["n1", "n2", "n3"];
 /** The ports of the first node. The other nodes use the following port numbers. */
@@ -45,7 +45,7 @@ export async function runTrialCluster(
   const risk = natsVersionWarning(await natsVersion(broker));
   if (risk !== undefined) print(`${risk}. This version is enough to try the cluster.`);
   print("Starting three NATS servers and three nodes …");
-  const brokers = await LocalBrokers.start(broker, { isDetached: true });
+  const brokers = await LocalNatsCluster.start(broker, { isDetached: true });
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-try-"));
   const plan = {
     directory,
@@ -124,8 +124,15 @@ class LocalNode {
     const addresses = Object.entries(ports).flatMap(([port, first]) => {
       return [`--${port}-addr`, `127.0.0.1:${first + at}`];
     });
-    const place = ["--cluster", servers.join(","), "--node-id", name, ...flags];
-    const args = [program, "serve", ...place, "--data-dir", join(directory, name), ...addresses];
+    const clusterFlags = ["--cluster", servers.join(","), "--node-id", name, ...flags];
+    const args = [
+      program,
+      "serve",
+      ...clusterFlags,
+      "--data-dir",
+      join(directory, name),
+      ...addresses,
+    ];
     // Use a separate process group, so that after Ctrl-C this process controls the shutdown order:
     // nodes first, then NATS servers.
     const node = spawn(process.execPath, args, {
@@ -161,8 +168,8 @@ function printHelp(
   print("");
   for (const [at, name] of names.entries()) {
     const { grpc, http, resp } = ports;
-    const places = `http://127.0.0.1:${http + at}  gRPC :${grpc + at}  Redis :${resp + at}`;
-    print(`${name}  ${places}  process ${nodes[at]?.pid}`);
+    const addressesText = `http://127.0.0.1:${http + at}  gRPC :${grpc + at}  Redis :${resp + at}`;
+    print(`${name}  ${addressesText}  process ${nodes[at]?.pid}`);
   }
   print(`
 Any node takes any request:   redis-cli -p ${ports.resp} SET greeting hello

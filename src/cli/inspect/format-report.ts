@@ -55,8 +55,8 @@ export function formatReportAsJson({ store, ...report }: InspectionReport): stri
     return { model: modelName(byte), ...count };
   });
   const { file, appliedIndex, rows, bytes, faultCount, faults } = store;
-  const figures = { file, appliedIndex, rows, bytes, faultCount, faults };
-  return JSON.stringify({ ...report, store: { ...figures, byModel }, isSound });
+  const statistics = { file, appliedIndex, rows, bytes, faultCount, faults };
+  return JSON.stringify({ ...report, store: { ...statistics, byModel }, isSound });
 }
 
 /** Returns the name of the model that owns the row keys starting with `byte`. */

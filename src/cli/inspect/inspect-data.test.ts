@@ -16,7 +16,7 @@ import { openLmdbTree } from "../../store/lmdb/lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
 import { formatReport, formatReportAsJson } from "./format-report.ts";
-import { inspectData } from "./inspect-data.ts";
+import { inspectDataDirectory } from "./inspect-data.ts";
 
 const disk = new RealDisk();
 const openRows = (directory: string) => openLmdbTree(directory, { readOnly: true });
@@ -62,9 +62,9 @@ async function flip(file: string, offset: number): Promise<void> {
   await writeFile(file, bytes);
 }
 
-test("inspectData() counts the contents of an intact log and store", async (context) => {
+test("inspectDataDirectory() counts the contents of an intact log and store", async (context) => {
   const directory = await database(context);
-  const report = await inspectData(directory, parts);
+  const report = await inspectDataDirectory(directory, parts);
   assert.deepEqual(report.faults, []);
   assert.ok(report.log.segments.length > 3);
   assert.equal(
@@ -89,45 +89,45 @@ test("inspectData() counts the contents of an intact log and store", async (cont
   assert.deepEqual(json.store.byModel[0], { model: "0x61", rows: 2, bytes: 20 });
 });
 
-test("inspectData() reports the file and offset of every fault", async (context) => {
+test("inspectDataDirectory() reports the file and offset of every fault", async (context) => {
   const directory = await database(context);
   const [first = "", second = ""] = await segments(directory);
   await flip(first, 700);
   await flip(second, 800);
-  const { faults } = await inspectData(directory, parts);
+  const { faults } = await inspectDataDirectory(directory, parts);
   assert.equal(faults.length, 2);
   assert.ok(faults[0]?.includes(first) && /offset \d+/.test(faults[0]), faults[0]);
   assert.ok(faults[1]?.includes(second), faults[1]);
 });
 
-test("inspectData() finds a row of the store that was changed", async (context) => {
+test("inspectDataDirectory() finds a row of the store that was changed", async (context) => {
   const directory = await database(context);
   const file = `${directory}/store/base.mdb`;
   await flip(file, (await readFile(file)).indexOf("value-a2"));
-  const report = await inspectData(directory, parts);
+  const report = await inspectDataDirectory(directory, parts);
   assert.equal(report.faults.length, 1);
   assert.match(formatReport(report), /FAULT .*base\.mdb.*\n1 faults$/);
   assert.equal(JSON.parse(formatReportAsJson(report)).isSound, false);
 });
 
-test("inspectData() counts the rows in runs, and finds a damaged one", async (context) => {
+test("inspectDataDirectory() counts the rows in runs, and finds a damaged one", async (context) => {
   const directory = await database(context);
   const rules = [{ prefix: "S", bytes: 2 }];
   const runs = await openRunTree(disk, `${directory}/store/runs`, { rules });
   await runs.write([{ kind: "put", key: "Sb1", value: Buffer.from("block") }], logIndex(5));
   await runs.close();
-  const report = await inspectData(directory, parts);
+  const report = await inspectDataDirectory(directory, parts);
   assert.deepEqual(report.faults, []);
   assert.equal(report.store?.rows, 4);
   assert.deepEqual([...report.store.byFirstByte.keys()], [0x53, 0x61, 0x62]);
   const run = (await readdir(`${directory}/store/runs`)).find((name) => name.endsWith(".run"));
   await flip(`${directory}/store/runs/${run}`, 3);
-  const { faults } = await inspectData(directory, parts);
+  const { faults } = await inspectDataDirectory(directory, parts);
   assert.equal(faults.length, 1);
   assert.match(faults.join(), /\.run: the checksum of the page at 0/);
 });
 
-test("inspectData() reports faults that prevent startup with the same message", async (context) => {
+test("inspectDataDirectory() reports faults that prevent startup with the same message", async (context) => {
   const whole = await database(context);
   const tree = await openFileTree(disk, `${whole}/store`, { warn: assert.fail });
   const block = { kind: "put", key: `Sb${"\0".repeat(12)}`, value: Buffer.from("block") } as const;
@@ -145,7 +145,7 @@ test("inspectData() reports faults that prevent startup with the same message", 
     await cp(`${whole}/records`, `${copy}/records`, { recursive: true });
     await cp(`${whole}/store`, `${copy}/store`, { recursive: true });
     await cut();
-    const { faults } = await inspectData(copy, parts);
+    const { faults } = await inspectDataDirectory(copy, parts);
     await assert.rejects(openFileTree(disk, `${copy}/store`, { warn: assert.fail }), (error) => {
       assert.deepEqual(faults, [toCronosError(error).message], name);
       return true;
@@ -154,69 +154,69 @@ test("inspectData() reports faults that prevent startup with the same message", 
   }
 });
 
-test("inspectData() finds a segment that is missing in the middle", async (context) => {
+test("inspectDataDirectory() finds a segment that is missing in the middle", async (context) => {
   const directory = await database(context);
   const files = await segments(directory);
   await rm(files[2] ?? "");
-  const { faults } = await inspectData(directory, parts);
+  const { faults } = await inspectDataDirectory(directory, parts);
   assert.equal(faults.length, 1);
   assert.ok(faults[0]?.includes(files[3] ?? ""), faults[0]);
 });
 
-test("inspectData() finds records that neither the store nor the log has", async (context) => {
+test("inspectDataDirectory() finds records that neither the store nor the log has", async (context) => {
   const directory = await database(context, { applied: 2 });
   const [first = ""] = await segments(directory);
   await rm(first);
-  const { faults } = await inspectData(directory, parts);
+  const { faults } = await inspectDataDirectory(directory, parts);
   assert.match(faults.join(), /^Records 3 to \d+ are missing in the store and in the log$/);
 });
 
-test("inspectData() does not report missing records if the store cannot be opened", async (context) => {
+test("inspectDataDirectory() does not report missing records if the store cannot be opened", async (context) => {
   const directory = await database(context, { applied: 20 });
   const [first = ""] = await segments(directory);
   await rm(first);
-  assert.deepEqual((await inspectData(directory, parts)).faults, []);
+  assert.deepEqual((await inspectDataDirectory(directory, parts)).faults, []);
   await truncate(`${directory}/store/base.mdb`, 3 * 4096);
-  const { faults } = await inspectData(directory, parts);
+  const { faults } = await inspectDataDirectory(directory, parts);
   assert.equal(faults.length, 1, faults.join("\n"));
   assert.match(faults.join(), /base\.mdb: it has 12288 bytes of \d+\. Copy the whole/);
 });
 
-test("inspectData() does not treat a torn tail after a crash as a fault", async (context) => {
+test("inspectDataDirectory() does not treat a torn tail after a crash as a fault", async (context) => {
   const directory = await database(context);
   const last = (await segments(directory)).at(-1) ?? "";
   const bytes = await readFile(last);
   // Append a partial write after the last complete one, as a power loss would.
   const torn = Buffer.concat([bytes, Buffer.alloc(1_024), Buffer.from("half a write")]);
   await writeFile(last, torn);
-  const report = await inspectData(directory, parts);
+  const report = await inspectDataDirectory(directory, parts);
   assert.deepEqual(report.faults, []);
   assert.ok((report.log.segments.at(-1)?.tornTailBytes ?? 0) > 0);
   assert.match(formatReport(report), /torn end: \d+ bytes/);
 });
 
-test("inspectData() changes nothing", async (context) => {
+test("inspectDataDirectory() changes nothing", async (context) => {
   const directory = await database(context);
   const before = await Promise.all((await segments(directory)).map((file) => readFile(file)));
   const store = await readFile(`${directory}/store/base.mdb`);
-  await inspectData(directory, parts);
+  await inspectDataDirectory(directory, parts);
   const after = await Promise.all((await segments(directory)).map((file) => readFile(file)));
   assert.deepEqual(after, before);
   assert.deepEqual(await readFile(`${directory}/store/base.mdb`), store);
   assert.ok(!(await readdir(directory)).includes("LOCK"));
 });
 
-test("inspectData() refuses a directory that is open, or holds no database", async (context) => {
+test("inspectDataDirectory() refuses a directory that is open, or holds no database", async (context) => {
   const directory = await database(context);
   const unlock = await disk.lockDirectory(directory);
-  await assert.rejects(inspectData(directory, parts), { code: "LOCKED" });
+  await assert.rejects(inspectDataDirectory(directory, parts), { code: "LOCKED" });
   await unlock();
-  await assert.rejects(inspectData(`${directory}/records`, parts), { code: "NOT_FOUND" });
+  await assert.rejects(inspectDataDirectory(`${directory}/records`, parts), { code: "NOT_FOUND" });
 });
 
-test("inspectData() accepts a log that was never flushed", async (context) => {
+test("inspectDataDirectory() accepts a log that was never flushed", async (context) => {
   const directory = await database(context, { applied: 0 });
-  const report = await inspectData(directory, parts);
+  const report = await inspectDataDirectory(directory, parts);
   assert.deepEqual(report.faults, []);
   assert.equal(report.store, undefined);
   assert.match(formatReport(report), /Store: nothing has been flushed yet/);

@@ -13,7 +13,7 @@ import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { verifyRunTree } from "../../store/runs/verify-run-tree.ts";
 import type { RunTreeReport } from "../../store/runs/verify-run-tree.ts";
-import { inspectKeys } from "./inspect-keys.ts";
+import { findKeyspaceFaults } from "./inspect-keys.ts";
 import { inspectLog } from "./inspect-log.ts";
 import type { LogReport } from "./inspect-log.ts";
 
@@ -42,7 +42,7 @@ export interface InspectDependencies {
  * Reads and checks everything in `dataDir`. Rejects with LOCKED while a server has it open, with
  * NOT_FOUND when there is no database.
  */
-export async function inspectData(
+export async function inspectDataDirectory(
   dataDir: string,
   parts: InspectDependencies,
 ): Promise<InspectionReport> {
@@ -111,13 +111,13 @@ async function inspectStore(
 }
 
 async function inspectRows(
-  place: { dataDir: string; directory: string; store: LmdbTreeReport | undefined },
+  target: { dataDir: string; directory: string; store: LmdbTreeReport | undefined },
   { disk, openRows }: InspectDependencies,
 ): Promise<string[]> {
-  const { dataDir, directory, store } = place;
+  const { dataDir, directory, store } = target;
   const base = store === undefined ? openMemoryTree() : openRows(`${dataDir}/store`);
   try {
-    return await inspectKeys(disk, { directory, base });
+    return await findKeyspaceFaults(disk, { directory, base });
   } finally {
     await base.close();
   }

@@ -17,7 +17,7 @@ import { Store } from "../../store/store.ts";
 const FAULTS_MAX = 100;
 
 /** Returns up to FAULTS_MAX faults. The log in `directory` must be intact. */
-export async function inspectKeys(
+export async function findKeyspaceFaults(
   disk: Disk,
   { directory, base }: { readonly directory: string; readonly base: BaseTree },
 ): Promise<string[]> {

@@ -18,9 +18,9 @@ import {
   ROOT_PARENT_ID,
 } from "../../models/namespaces/rows.ts";
 import { countersKey as seriesKey, databaseKey } from "../../models/series/catalog/catalog-rows.ts";
-import { rebuildCounters } from "./rebuild-counters.ts";
+import { rebuildCounterRow } from "./rebuild-counters.ts";
 
-test("rebuildCounters() returns ids above those of all existing and deleted objects", async () => {
+test("rebuildCounterRow() returns ids above those of all existing and deleted objects", async () => {
   const { shard } = await openTestShard();
   const rows: readonly (readonly [Key, Uint8Array])[] = [
     [topicKey("t"), encodeJsonRowValue({ id: 3 })],
@@ -35,7 +35,7 @@ test("rebuildCounters() returns ids above those of all existing and deleted obje
   await shard.execute((tx) => {
     for (const [key, value] of rows) tx.put(key, value);
   });
-  const rebuilt = (row: Key) => rebuildCounters(shard.tip, row) ?? Buffer.alloc(0);
+  const rebuilt = (row: Key) => rebuildCounterRow(shard.tip, row) ?? Buffer.alloc(0);
   assert.deepEqual(decodeJsonRowValue(rebuilt(catalogCountersKey)), {
     nextTopicId: 1000008,
     nextGroupId: 1000012,
@@ -46,5 +46,5 @@ test("rebuildCounters() returns ids above those of all existing and deleted obje
     policy: 1000006,
     measurement: 1000000,
   });
-  assert.equal(rebuildCounters(shard.tip, topicKey("t")), undefined);
+  assert.equal(rebuildCounterRow(shard.tip, topicKey("t")), undefined);
 });

@@ -3,7 +3,7 @@
  * its owner was deleted, so the new values are far above all ids that are found.
  */
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, keyU32, readKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU32, readKeyU32 } from "../../base/key.ts";
 import {
   catalogCountersKey as eventsKey,
   groupsPrefix,
@@ -28,7 +28,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 const ID_MARGIN = 1_000_000;
 
 /** Returns a new value for `row`, or undefined if it is not a counter row. */
-export function rebuildCounters(view: ReadView, row: Key): Uint8Array | undefined {
+export function rebuildCounterRow(view: ReadView, row: Key): Uint8Array | undefined {
   if (row === eventsKey) return encodeJsonRowValue(eventsCounters(view));
   if (row === seriesKey) return encodeJsonRowValue(seriesCounters(view));
   if (row !== nextIdKey) return undefined;
@@ -68,7 +68,7 @@ function newestNamespace(view: ReadView): number {
   const prefix = childRowRange(0).start.slice(0, 2);
   let newest = 0;
   for (const kind of [rowKinds.header, "Z", scopedTopicPrefix]) {
-    for (const end of [kind + keyU32(DATABASE_IDS_START), keyAfterPrefix(kind)]) {
+    for (const end of [kind + encodeKeyU32(DATABASE_IDS_START), keyAfterPrefix(kind)]) {
       const [last] = view.range(kind, end, { reverse: true, limit: 1 });
       if (last !== undefined)
         newest = Math.max(newest, baseNamespaceId(readKeyU32(last[0], kind.length)));

@@ -3,9 +3,9 @@ import type { Key } from "../../base/key.ts";
 import { rebuildKeysRow } from "../../models/keys/rebuild-row.ts";
 import { keysPrefix } from "../../models/keys/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { rebuildCounters } from "./rebuild-counters.ts";
+import { rebuildCounterRow } from "./rebuild-counters.ts";
 
 /** Returns the row's value, or undefined if it cannot be derived. */
-export function rebuildRow(view: ReadView, row: Key): Uint8Array | undefined {
-  return row.startsWith(keysPrefix) ? rebuildKeysRow(view, row) : rebuildCounters(view, row);
+export function rebuildDerivedRow(view: ReadView, row: Key): Uint8Array | undefined {
+  return row.startsWith(keysPrefix) ? rebuildKeysRow(view, row) : rebuildCounterRow(view, row);
 }

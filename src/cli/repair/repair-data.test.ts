@@ -17,8 +17,8 @@ import { openLmdbTree } from "../../store/lmdb/lmdb-tree.ts";
 import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { formatReport } from "../inspect/format-report.ts";
-import { inspectData } from "../inspect/inspect-data.ts";
-import { repairData } from "./repair-data.ts";
+import { inspectDataDirectory } from "../inspect/inspect-data.ts";
+import { repairDatabaseFiles } from "./repair-data.ts";
 
 const disk = new RealDisk();
 const openStore = (directory: string) => openFileTree(disk, directory, { warn: () => {} });
@@ -29,9 +29,9 @@ const parts = { disk, clock, random, ...storeParts };
 
 const nothing = { repaired: [], lost: [] };
 
-function inspect(directory: string): ReturnType<typeof inspectData> {
+function inspect(directory: string): ReturnType<typeof inspectDataDirectory> {
   const openRows = (store: string) => openLmdbTree(store, { readOnly: true });
-  return inspectData(directory, { disk, verifyStore: verifyLmdbTree, openRows });
+  return inspectDataDirectory(directory, { disk, verifyStore: verifyLmdbTree, openRows });
 }
 
 /**
@@ -59,14 +59,17 @@ async function database(context: TestContext, isFlushed: boolean): Promise<strin
 
 for (const isFlushed of [false, true]) {
   const where = isFlushed ? "the store" : "the log";
-  test(`repairData() repairs the faults that inspectData() finds in ${where}`, async (context) => {
+  test(`repairDatabaseFiles() repairs the faults that inspectDataDirectory() finds in ${where}`, async (context) => {
     const directory = await database(context, isFlushed);
     const problem = '1 fields exist without their hash "hs"';
     const report = await inspect(directory);
     assert.deepEqual([report.faults, report.repairable], [[problem], 1]);
     assert.match(formatReport(report), /\n1 faults that `cronosdb repair` can repair$/);
-    assert.deepEqual(await repairData(directory, parts), { ...nothing, repaired: [problem] });
-    assert.deepEqual(await repairData(directory, parts), nothing);
+    assert.deepEqual(await repairDatabaseFiles(directory, parts), {
+      ...nothing,
+      repaired: [problem],
+    });
+    assert.deepEqual(await repairDatabaseFiles(directory, parts), nothing);
     assert.deepEqual((await inspect(directory)).faults, []);
     const db = await open(directory);
     assert.equal(String(await db.keys.get("k")), "v");
@@ -75,12 +78,12 @@ for (const isFlushed of [false, true]) {
   });
 }
 
-test("repairData() refuses a directory that is open, or holds no database", async (context) => {
+test("repairDatabaseFiles() refuses a directory that is open, or holds no database", async (context) => {
   const directory = await database(context, false);
   const unlock = await disk.lockDirectory(directory);
-  await assert.rejects(repairData(directory, parts), { code: "LOCKED" });
+  await assert.rejects(repairDatabaseFiles(directory, parts), { code: "LOCKED" });
   await unlock();
-  await assert.rejects(repairData(`${directory}/records`, parts), { code: "NOT_FOUND" });
+  await assert.rejects(repairDatabaseFiles(`${directory}/records`, parts), { code: "NOT_FOUND" });
 });
 
 /** Either the key's whole header is wrong, or a single byte of it. */
@@ -92,17 +95,17 @@ const wrongs = {
 for (const [what, wrong] of Object.entries(wrongs)) {
   for (const isLogged of [true, false]) {
     const place = isLogged ? "the log still has" : "the log has no more";
-    test(`repairData() takes care of ${what} that is damaged and that ${place}`, async (t) => {
+    test(`repairDatabaseFiles() takes care of ${what} that is damaged and that ${place}`, async (t) => {
       const directory = await flushedDatabase(t, { isLogged });
       await overwrite(`${directory}/store/base.mdb`, "value of b", wrong);
       const { faults } = await inspect(directory);
       assert.deepEqual(faults.length, 1, faults.join("\n"));
       const isLost = !isLogged && what === "a row";
-      const first = await repairData(directory, parts);
+      const first = await repairDatabaseFiles(directory, parts);
       assert.deepEqual(first.lost, isLost ? ["Key b"] : []);
       if (isLost) {
         assert.deepEqual((await inspect(directory)).faults, faults);
-        const { lost } = await repairData(directory, parts, { acceptLoss: true });
+        const { lost } = await repairDatabaseFiles(directory, parts, { acceptLoss: true });
         assert.deepEqual(lost, ["Key b"]);
       }
       assert.deepEqual((await inspect(directory)).faults, []);
@@ -118,11 +121,11 @@ for (const [what, wrong] of Object.entries(wrongs)) {
   }
 }
 
-test("repairData() names a list with a damaged element, and leaves it usable", async (t) => {
+test("repairDatabaseFiles() names a list with a damaged element, and leaves it usable", async (t) => {
   const directory = await flushedDatabase(t, { isLogged: false, list: ["a", "the second", "c"] });
   await overwrite(`${directory}/store/base.mdb`, "the second", wrongs["a row"]);
-  assert.deepEqual((await repairData(directory, parts)).lost, ["A row of key list"]);
-  const { lost } = await repairData(directory, parts, { acceptLoss: true });
+  assert.deepEqual((await repairDatabaseFiles(directory, parts)).lost, ["A row of key list"]);
+  const { lost } = await repairDatabaseFiles(directory, parts, { acceptLoss: true });
   assert.deepEqual(lost, ["A row of key list", 'Key "list" (list) has lost 1 of 3 elements']);
   assert.deepEqual((await inspect(directory)).faults, []);
   const db = await open(directory);
@@ -131,11 +134,11 @@ test("repairData() names a list with a damaged element, and leaves it usable", a
   await db.close();
 });
 
-test("repairData() rebuilds a hash from its fields", async (t) => {
+test("repairDatabaseFiles() rebuilds a hash from its fields", async (t) => {
   const directory = await flushedDatabase(t, { isLogged: false });
   const header = Buffer.from([2, ...new Array(6).fill(0), 2, 0, 0, 0]).toString("latin1");
   await overwrite(`${directory}/store/base.mdb`, header, () => "\x09".repeat(header.length));
-  const { repaired, lost } = await repairData(directory, parts);
+  const { repaired, lost } = await repairDatabaseFiles(directory, parts);
   assert.deepEqual(
     { repaired, lost },
     {
@@ -148,22 +151,22 @@ test("repairData() rebuilds a hash from its fields", async (t) => {
   await db.close();
 });
 
-test("repairData() recovers a log whose end is missing, if the loss is accepted", async (t) => {
+test("repairDatabaseFiles() recovers a log whose end is missing, if the loss is accepted", async (t) => {
   const directory = await flushedDatabase(t, { isLogged: false });
   const names = (await readdir(`${directory}/records`)).filter((name) => name !== "end");
   await rm(`${directory}/records/${names.at(-1)}`);
   await assert.rejects(open(directory), /`cronosdb repair`/);
-  const { lost } = await repairData(directory, parts);
+  const { lost } = await repairDatabaseFiles(directory, parts);
   assert.match(lost.join(), /^Records \d+ to \d+: Log ends at record \d+/);
   await assert.rejects(open(directory), /`cronosdb repair`/);
-  await repairData(directory, parts, { acceptLoss: true });
+  await repairDatabaseFiles(directory, parts, { acceptLoss: true });
   assert.deepEqual((await inspect(directory)).faults, []);
   await (await open(directory)).close();
 });
 
 for (const isLogged of [true, false]) {
   const what = isLogged ? "and brings back what the log has" : "if that is accepted";
-  test(`repairData() drops damaged points, ${what}`, async (t) => {
+  test(`repairDatabaseFiles() drops damaged points, ${what}`, async (t) => {
     const directory = await flushedDatabase(t, { isLogged });
     const runs = `${directory}/store/runs`;
     const names = await readdir(runs);
@@ -174,8 +177,10 @@ for (const isLogged of [true, false]) {
       await writeFile(`${runs}/${name}`, bytes);
     }
     assert.ok((await inspect(directory)).faults.length > 0);
-    assert.ok((await repairData(directory, parts)).lost.every((loss) => loss.startsWith("Points")));
-    await repairData(directory, parts, { acceptLoss: true });
+    assert.ok(
+      (await repairDatabaseFiles(directory, parts)).lost.every((loss) => loss.startsWith("Points")),
+    );
+    await repairDatabaseFiles(directory, parts, { acceptLoss: true });
     assert.deepEqual((await inspect(directory)).faults, []);
     const db = await open(directory);
     assert.equal(String(await db.keys.get("a")), "value of a");
@@ -188,7 +193,7 @@ for (const isLogged of [true, false]) {
 
 for (const isLogged of [true, false]) {
   const where = isLogged ? "and the log has its rows" : "and nothing else has its rows";
-  test(`repairData() recovers when all files of points are missing, ${where}`, async (t) => {
+  test(`repairDatabaseFiles() recovers when all files of points are missing, ${where}`, async (t) => {
     const original = await flushedDatabase(t, { isLogged });
     const names = await readdir(`${original}/store/runs`);
     const runs = names.filter((name) => name.endsWith(".run"));
@@ -200,10 +205,13 @@ for (const isLogged of [true, false]) {
       const file = `${directory}/store/runs/${name}`;
       if (index % 2 === 0) await rm(file);
       else await truncate(file, 20);
-      const { lost } = await repairData(directory, parts);
+      const { lost } = await repairDatabaseFiles(directory, parts);
       assert.match(lost.join(), new RegExp(`^Points in .*/${name}, up to \\d+ rows: .*missing$`));
       assert.ok((await inspect(directory)).faults.length > 0);
-      assert.deepEqual((await repairData(directory, parts, { acceptLoss: true })).lost, lost);
+      assert.deepEqual(
+        (await repairDatabaseFiles(directory, parts, { acceptLoss: true })).lost,
+        lost,
+      );
       assert.deepEqual((await inspect(directory)).faults, []);
       const db = await open(directory);
       const [series] = await db.series("s").query("SELECT f FROM m");

@@ -31,7 +31,7 @@ import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairRuns } from "../../store/runs/repair-runs.ts";
 import { recoverRowValues, repairRows } from "./repair-rows.ts";
-import { withStoppedShard } from "./stopped-shard.ts";
+import { withOfflineShard } from "./stopped-shard.ts";
 
 export interface RepairDependencies {
   readonly disk: Disk;
@@ -60,7 +60,7 @@ export interface RepairOptions {
  * directory open, NOT_FOUND if there is no database, or CORRUPTION if it cannot be read (`cronosdb
  * inspect` then shows details).
  */
-export async function repairData(
+export async function repairDatabaseFiles(
   dataDir: string,
   parts: RepairDependencies,
   options: RepairOptions = {},
@@ -116,7 +116,7 @@ class DataRepair implements RepairReport {
     // Replay the whole log, which has the correct values of rows written while the store was
     // damaged.
     const isRewound = isRunCut || isRebuilt;
-    await withStoppedShard(this.#dataDir, { ...this.#parts, isRewound }, async (shard, log) => {
+    await withOfflineShard(this.#dataDir, { ...this.#parts, isRewound }, async (shard, log) => {
       const rows = await recoverRowValues(store?.damaged ?? [], log);
       if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
       if (this.#amend !== undefined) await shard.execute(this.#amend);
@@ -151,7 +151,8 @@ class DataRepair implements RepairReport {
     const hasLog = (await findLogDirectory(disk, this.#dataDir)) !== undefined;
     // For a cluster node without a local log, report the loss of the records that are only in the
     // cluster's log, even if its store is empty and there is nothing to truncate.
-    const loss = hasLog || (await node.read()) === undefined ? found : lossOfNode(appliedIndex);
+    const loss =
+      hasLog || (await node.read()) === undefined ? found : describeNodeLoss(appliedIndex);
     if (loss === undefined) return true;
     if (loss.lost !== undefined) this.lost.push(lossText(loss));
     if (loss.lost !== undefined && !this.#acceptLoss) return false;
@@ -218,7 +219,7 @@ class DataRepair implements RepairReport {
  * Describes the records that a node loses by leaving its cluster. Its log is in NATS and not
  * damaged, so only the operator can decide to abandon it.
  */
-function lossOfNode(appliedIndex: number): Pick<LogTruncationPlan, "reason" | "lost"> {
+function describeNodeLoss(appliedIndex: number): Pick<LogTruncationPlan, "reason" | "lost"> {
   const lost = { first: appliedIndex + 1, last: undefined };
   const reason =
     "they are in the log of the cluster, which this directory leaves. While NATS has the " +

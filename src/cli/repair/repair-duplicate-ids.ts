@@ -22,7 +22,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { findConfirmedDuplicateIds } from "../../sharding/documents/confirmed-duplicates.ts";
 import type { RepairDependencies } from "./repair-data.ts";
-import { withStoppedShard } from "./stopped-shard.ts";
+import { withOfflineShard } from "./stopped-shard.ts";
 
 /** The number of documents that share one fsync. */
 const BATCH_DOCUMENTS = 32;
@@ -56,7 +56,7 @@ class DuplicatesRepair {
       if (used.length === 0) return [];
       await checkShardsExist(this.#parts.disk, this.#dataDir, storedShardCount(tip));
       const others = [...new Set(used)].filter((shard) => shard !== META_SHARD);
-      return this.#withShards(others, () => this.#setAllAside()).catch(withAdvice);
+      return this.#withShards(others, () => this.#quarantineAll()).catch(withAdvice);
     });
   }
 
@@ -64,13 +64,13 @@ class DuplicatesRepair {
     if (first === undefined) return work();
     const path = shardDirectory(this.#dataDir, first);
     const unlock = await this.#parts.disk.lockDirectory(path);
-    return withStoppedShard(path, this.#parts, (shard) => {
+    return withOfflineShard(path, this.#parts, (shard) => {
       this.#shards.set(first, shard);
       return this.#withShards(rest, work);
     }).finally(unlock);
   }
 
-  async #setAllAside(): Promise<string[]> {
+  async #quarantineAll(): Promise<string[]> {
     const extras = findConfirmedDuplicateIds((shard) => this.#shard(shard).tip).flatMap(
       (duplicate) => {
         return duplicate.shards.slice(1).map((shard) => ({ duplicate, shard }));
@@ -79,13 +79,13 @@ class DuplicatesRepair {
     const lines: string[] = [];
     for (let at = 0; at < extras.length; at += BATCH_DOCUMENTS) {
       const batch = extras.slice(at, at + BATCH_DOCUMENTS);
-      const moved = batch.map(({ duplicate, shard }) => this.#setAside(duplicate, shard));
+      const moved = batch.map(({ duplicate, shard }) => this.#quarantine(duplicate, shard));
       lines.push(...(await allSettledOrThrow(moved)));
     }
     return lines;
   }
 
-  async #setAside({ namespace, bucket, idKey, id }: DuplicateId, from: number): Promise<string> {
+  async #quarantine({ namespace, bucket, idKey, id }: DuplicateId, from: number): Promise<string> {
     const source = this.#shard(from);
     const document = Buffer.from(must(documentAt(source.tip, bucket.id, idKey)));
     const aside = await this.#shard(META_SHARD).execute((tx) =>
@@ -107,7 +107,7 @@ class DuplicatesRepair {
   #storeCopy(tx: Transaction, original: Bucket, document: Buffer): string {
     const { namespaceId } = original;
     for (let number = 1; ; number++) {
-      const name = asideName(original, number);
+      const name = duplicatesBucketName(original, number);
       const bucket =
         this.#catalog.find(tx, namespaceId, name) ??
         this.#catalog.create(tx, { namespaceId, name, uuid: newUuid(this.#parts.random) });
@@ -132,7 +132,7 @@ class DuplicatesRepair {
   }
 }
 
-function asideName({ name, id }: Bucket, number: number): string {
+function duplicatesBucketName({ name, id }: Bucket, number: number): string {
   const suffix = `.duplicates.${number}`;
   return Buffer.byteLength(name + suffix) <= BUCKET_NAME_BYTES_MAX
     ? name + suffix

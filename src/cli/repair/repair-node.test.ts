@@ -10,7 +10,7 @@ import { RealDisk } from "../../ports/real-disk.ts";
 
 const keys = Array.from({ length: 100 }, (_, n) => `key:${n}`);
 
-test("repairNode() produces a working server, whichever store is empty", async (t) => {
+test("repairNodeAsStandalone() produces a working server, whichever store is empty", async (t) => {
   const { folder, dataDir, start, connect } = shardedServers(t);
   const server = await start(["--processes", "2"]);
   assert.equal(await (await connect(server))("MSET", ...keys.flatMap((key) => [key, key])), "OK");

@@ -24,7 +24,7 @@ import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { readShardPlan } from "../../sharding/placement/plan.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
-import { repairData } from "./repair-data.ts";
+import { repairDatabaseFiles } from "./repair-data.ts";
 import type { RepairOptions, RepairDependencies, RepairReport } from "./repair-data.ts";
 
 const loss =
@@ -33,9 +33,9 @@ const loss =
 
 /**
  * Makes each shard of a node standalone. Without `acceptLoss`, no data is changed. Rejects as
- * repairData() does.
+ * repairDatabaseFiles() does.
  */
-export async function repairNode(
+export async function repairNodeAsStandalone(
   dataDir: string,
   parts: RepairDependencies,
   { acceptLoss = false }: Pick<RepairOptions, "acceptLoss"> = {},
@@ -141,7 +141,7 @@ async function repairShard(
   parts: RepairDependencies,
 ): Promise<RepairReport> {
   const path = shardDirectory(dataDir, shard);
-  const { repaired, lost } = await repairData(path, parts, { acceptLoss: true, amend });
+  const { repaired, lost } = await repairDatabaseFiles(path, parts, { acceptLoss: true, amend });
   const named = (text: string): string => `Shard ${shard}: ${text}`;
   return { repaired: repaired.map(named), lost: lost.map(named) };
 }

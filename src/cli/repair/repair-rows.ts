@@ -14,8 +14,8 @@ import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { repairRow } from "../../store/lmdb/repair-row.ts";
 import type { DamagedRow } from "../../store/lmdb/repair-row.ts";
-import { rewindGroups } from "./rewind-groups.ts";
-import { rebuildRow } from "./rebuild-row.ts";
+import { rewindConsumerGroups } from "./rewind-groups.ts";
+import { rebuildDerivedRow } from "./rebuild-row.ts";
 
 /**
  * The recovered state of each damaged row, or undefined if it is unknown. A null value means that
@@ -28,7 +28,7 @@ type RecoveredRow =
   | { readonly source: "byte"; readonly value: Uint8Array | null; readonly key: Key }
   | undefined;
 
-export interface RowRepairs {
+export interface RowRepairReport {
   readonly repaired: readonly string[];
   readonly lost: readonly string[];
 }
@@ -57,7 +57,7 @@ export async function recoverRowValues(
 }
 
 /** Rewrites or deletes each damaged row, and returns a message for each. */
-export function repairRows(tx: Transaction, rows: RecoveredRows): RowRepairs {
+export function repairRows(tx: Transaction, rows: RecoveredRows): RowRepairReport {
   const names = new Map(
     Array.from(rows, ([key, known]) => {
       return [key, capital(describeRowInView(tx, known?.source === "byte" ? known.key : key))];
@@ -80,11 +80,11 @@ export function repairRows(tx: Transaction, rows: RecoveredRows): RowRepairs {
   }
   for (const [key, known] of rows) {
     if (known !== undefined) continue;
-    const value = taken.has(key) ? undefined : rebuildRow(tx, key);
+    const value = taken.has(key) ? undefined : rebuildDerivedRow(tx, key);
     if (value !== undefined) tx.put(key, value);
     if (value === undefined) {
       lost.push(`${names.get(key)}`);
-      if (!taken.has(key)) rewindGroups(tx, key);
+      if (!taken.has(key)) rewindConsumerGroups(tx, key);
     } else repaired.push(`${names.get(key)}: rebuilt from other rows`);
   }
   return { repaired, lost };

@@ -23,7 +23,7 @@ const firedKind = firedLogPrefix(0, 0).slice(0, 2);
  * Moves consumer groups back to the end of their log of fired events, if `lost` was its newest row.
  * Call this after deleting that row.
  */
-export function rewindGroups(tx: Transaction, lost: Key): void {
+export function rewindConsumerGroups(tx: Transaction, lost: Key): void {
   if (!lost.startsWith(firedKind)) return;
   const topicId = readKeyU32(lost, 2);
   const partition = readKeyU16(lost, 6);

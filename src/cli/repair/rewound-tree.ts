@@ -15,7 +15,7 @@ import type {
   TreeSnapshot,
 } from "../../store/base-tree.ts";
 
-export class RewoundTree implements BaseTree {
+export class TreeRewoundToLogStart implements BaseTree {
   appliedIndex: LogIndex;
   readonly #tree: BaseTree;
 

@@ -9,9 +9,9 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { Shard } from "../../shard/shard.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import { RewoundTree } from "./rewound-tree.ts";
+import { TreeRewoundToLogStart } from "./rewound-tree.ts";
 
-interface StoppedShardOptions {
+interface OfflineShardOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
@@ -24,15 +24,15 @@ interface StoppedShardOptions {
  * Opens a stopped database's shard for the duration of a callback. The caller must hold the
  * directory's lock.
  */
-export async function withStoppedShard<T>(
+export async function withOfflineShard<T>(
   dataDir: string,
-  options: StoppedShardOptions,
+  options: OfflineShardOptions,
   work: (shard: Shard, log: Log) => Promise<T>,
 ): Promise<T> {
   const log = await openSegmentLog(await openLogDirectory(options.disk, dataDir), options);
   try {
     const tree = await options.openStore(`${dataDir}/store`);
-    const base = options.isRewound === true ? new RewoundTree(tree, log.first) : tree;
+    const base = options.isRewound === true ? new TreeRewoundToLogStart(tree, log.first) : tree;
     try {
       const { memtableBytes: memtableBytesMax } = resolveEngineSettings({});
       const settings = { epoch: epoch(log.headEpoch), groupCommit: true, memtableBytesMax };

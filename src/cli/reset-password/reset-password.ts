@@ -29,7 +29,7 @@ export async function resetUserPassword(
   dataDir: string,
   { user, password: given, warn }: ResetPasswordOptions,
 ): Promise<string> {
-  const asked = given === undefined ? undefined : checkedPassword(given);
+  const requestedPassword = given === undefined ? undefined : checkedPassword(given);
   const disk = new RealDisk();
   // For a cluster node's directory, let open() throw its error, which explains what to do.
   const isNode = await disk.exists(`${dataDir}/node`);
@@ -39,7 +39,7 @@ export async function resetUserPassword(
   const engine = await open(dataDir, { warn, isShard: true });
   const { users } = engine;
   try {
-    const password = asked ?? users.makePassword(DIGITS);
+    const password = requestedPassword ?? users.makePassword(DIGITS);
     const name = toBinaryString(user);
     if (name === defaultUser && users.default.access.state.hadPassword === true) {
       warn(

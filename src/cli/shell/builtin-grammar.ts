@@ -14,13 +14,16 @@ export interface PositionalParameter {
   readonly isOptional: boolean;
 }
 
-export function parameterOf(name: ParameterName): Parameter {
+export function builtinParameterByName(name: ParameterName): Parameter {
   return builtinParameters[name];
 }
 
-export function positionalsOf({ places }: BuiltinCommand): PositionalParameter[] {
-  return places.map((place) => {
-    return { name: place.replace("?", "") as ParameterName, isOptional: place.endsWith("?") };
+export function positionalParametersOf({ places }: BuiltinCommand): PositionalParameter[] {
+  return places.map((positional) => {
+    return {
+      name: positional.replace("?", "") as ParameterName,
+      isOptional: positional.endsWith("?"),
+    };
   });
 }
 
@@ -28,9 +31,9 @@ export function positionalsOf({ places }: BuiltinCommand): PositionalParameter[]
  * Returns the command's keywords. They include optional positional parameters, so `dead topic
  * error` selects the topic "error".
  */
-export function keywordsOf(word: BuiltinCommand): ParameterName[] {
-  const named = positionalsOf(word).filter(({ name, isOptional }) => {
-    return isOptional && parameterOf(name).choices === undefined;
+export function keywordParametersOf(word: BuiltinCommand): ParameterName[] {
+  const named = positionalParametersOf(word).filter(({ name, isOptional }) => {
+    return isOptional && builtinParameterByName(name).choices === undefined;
   });
   return [...named.map(({ name }) => name), ...word.clauses];
 }
@@ -41,8 +44,8 @@ function fitsUsage({ places }: BuiltinCommand, choices: readonly string[]): bool
 
 /** Formats the positional parameters, such as "TOPIC [GROUP]". */
 export function positionalsUsage(word: BuiltinCommand): string {
-  const forms = positionalsOf(word).map(({ name, isOptional }) => {
-    const { form, choices } = parameterOf(name);
+  const forms = positionalParametersOf(word).map(({ name, isOptional }) => {
+    const { form, choices } = builtinParameterByName(name);
     const text = choices !== undefined && fitsUsage(word, choices) ? choices.join("|") : form;
     return isOptional ? `[${text}]` : text;
   });
@@ -58,11 +61,11 @@ export function usageOf(word: BuiltinCommand): string {
 /** Returns one help line for each argument that the usage line does not explain. */
 export function argumentHelpLines(word: BuiltinCommand): string[] {
   const rows = word.clauses.map((name): readonly [string, string] => {
-    const { form, choices, help } = parameterOf(name);
+    const { form, choices, help } = builtinParameterByName(name);
     return [`${name} ${choices?.join("|") ?? form ?? ""}`, help];
   });
-  for (const { name } of positionalsOf(word).toReversed()) {
-    const { form = "", choices = [] } = parameterOf(name);
+  for (const { name } of positionalParametersOf(word).toReversed()) {
+    const { form = "", choices = [] } = builtinParameterByName(name);
     if (choices.length === 0 || fitsUsage(word, choices)) continue;
     rows.unshift([form, `One of ${choices.join(", ")}`]);
   }

@@ -3,7 +3,7 @@
  */
 import { formatGroupedCount, humanDuration, timeText } from "./human-readable.ts";
 import { escapeBytes, toTerminalSafeJson, escapeTerminalLine } from "./safe-text.ts";
-import { Table } from "./table.ts";
+import { TablePrinter } from "./table.ts";
 import type { Column, OutputContext } from "./table.ts";
 import { RFC3339_TIME_MS_MAX } from "./parse-user-time.ts";
 
@@ -72,7 +72,7 @@ export interface PagedList<Row> {
 
 /** Prints a paged list. Each page is fetched only after the previous page has been written. */
 export async function printList<Row>(view: OutputContext, list: PagedList<Row>): Promise<void> {
-  const table = new Table(view, list.columns, list.jsonOf);
+  const table = new TablePrinter(view, list.columns, list.jsonOf);
   for await (const rows of list.pages) await table.add(rows);
   if (table.count === 0 && view.format === "table")
     await view.screen.print([escapeTerminalLine(list.empty)]);
@@ -82,7 +82,11 @@ export async function printList<Row>(view: OutputContext, list: PagedList<Row>):
  * Prints the result of a change: the server's response in JSON format, or `sentence` in any other
  * format.
  */
-export function printOutcome(view: OutputContext, answer: object, sentence: string): Promise<void> {
+export function printJsonOrSentence(
+  view: OutputContext,
+  answer: object,
+  sentence: string,
+): Promise<void> {
   return view.screen.print([
     view.format === "json" ? toTerminalSafeJson(answer) : escapeTerminalLine(sentence),
   ]);

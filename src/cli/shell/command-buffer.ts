@@ -3,12 +3,12 @@
  * line.
  */
 import { usageError } from "./failures.ts";
-import { endsQuery, classifyLine } from "./statement.ts";
+import { isLastLineOfQuery, classifyLine } from "./statement.ts";
 
 /** The maximum length of a command, enough for a fully escaped 16 MB value. */
 const COMMAND_CHARS_MAX = 64 * 1024 * 1024;
 
-export class CommandBuffer {
+export class MultilineCommandBuffer {
   #text = "";
 
   /** True while a multi-line statement is incomplete. */
@@ -29,7 +29,7 @@ export class CommandBuffer {
       this.take();
       throw tooLong();
     }
-    return endsQuery(line) ? this.take() : undefined;
+    return isLastLineOfQuery(line) ? this.take() : undefined;
   }
 
   take(): string {
@@ -49,7 +49,7 @@ export interface ScriptCommand {
 export async function* readScriptCommands(
   parts: AsyncIterable<string> | Iterable<string>,
 ): AsyncGenerator<ScriptCommand> {
-  const buffer = new CommandBuffer();
+  const buffer = new MultilineCommandBuffer();
   let count = 0;
   let line = 0;
   for await (const each of linesIn(parts)) {

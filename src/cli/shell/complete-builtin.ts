@@ -1,10 +1,10 @@
 /** Completes the arguments of a built-in command, both at the prompt and for bash, zsh and fish. */
 import type { ParameterName } from "./parameters.ts";
 import { ArgumentReader } from "./read-arguments.ts";
-import { fetchParameterValues } from "./server-names.ts";
+import { fetchParameterCompletions } from "./server-names.ts";
 import type { CommandContext } from "./session.ts";
 import type { Token } from "./tokens.ts";
-import { keywordsOf, parameterOf } from "./builtin-grammar.ts";
+import { keywordParametersOf, builtinParameterByName } from "./builtin-grammar.ts";
 import type { BuiltinCommand } from "./builtin-commands.ts";
 
 /** The timeout for fetching completions. It is short because the user is waiting. */
@@ -39,19 +39,19 @@ export async function completeBuiltinArguments(
   const valuesFor = async (name: ParameterName): Promise<readonly string[]> => {
     // A new event needs a new id, so do not offer existing ids.
     if (word.name === "publish" && name === "id") return [];
-    const known = parameterOf(name).choices ?? usual[name];
+    const known = builtinParameterByName(name).choices ?? usual[name];
     // Ignore errors, so that keywords are completed even without a server.
-    return known ?? fetchParameterValues(run, name, { given, begun }).catch(() => []);
+    return known ?? fetchParameterCompletions(run, name, { given, begun }).catch(() => []);
   };
   if (unfinished !== undefined) return [...(await valuesFor(unfinished))];
   const [place, second] = freePlaces;
   const names = place === undefined ? [] : [...(await valuesFor(place.name))];
   if (place?.isOptional === false) return names;
-  const mayBeSecond = second && (!second.isOptional || parameterOf(second.name).choices);
+  const mayBeSecond = second && (!second.isOptional || builtinParameterByName(second.name).choices);
   if (mayBeSecond) return [...names, ...(await valuesFor(second.name))];
   // Offer names without keywords if any name matches, so that a single Tab completes the only
   // topic.
   const hasName = names.some((name) => name.startsWith(begun));
-  const keywords = keywordsOf(word).filter((name) => !given.has(name));
+  const keywords = keywordParametersOf(word).filter((name) => !given.has(name));
   return hasName ? names : keywords;
 }

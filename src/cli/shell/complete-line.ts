@@ -15,7 +15,7 @@ import {
   fetchKeyNames,
   fetchMeasurementNames,
   fetchNamespaceNames,
-  fetchParameterValues,
+  fetchParameterCompletions,
 } from "./server-names.ts";
 import { CommandContext } from "./session.ts";
 import type { ShellSession } from "./session.ts";
@@ -53,7 +53,7 @@ export async function completeLine(
   earlier = "",
 ): Promise<CompleterResult> {
   const run = new CommandContext(session, AbortSignal.timeout(COMPLETION_MS_MAX));
-  const isQuery = earlier !== "" || /^\s*watch\s+select\s/i.test(line) || isOfQuery(line);
+  const isQuery = earlier !== "" || /^\s*watch\s+select\s/i.test(line) || isQueryLine(line);
   const begun = (isQuery ? /"?[\p{L}\p{N}_]*$/u : /\S*$/).exec(line.slice(-300))?.[0] ?? "";
   const before = earlier + line.slice(0, line.length - begun.length);
   const plain = begun.replace(/^"/, "");
@@ -66,7 +66,7 @@ export async function completeLine(
   return [more.length === 0 && !only.endsWith("/") ? [`${only} `] : [only, ...more], begun];
 }
 
-function isOfQuery(line: string): boolean {
+function isQueryLine(line: string): boolean {
   return /\s/.test(line.trimStart()) && classifyLine(line).kind === "query";
 }
 
@@ -102,10 +102,10 @@ async function firstWords(run: CommandContext, begun: string): Promise<readonly 
   // Without a prefix, omit the hundreds of Redis commands, which would bury the shell's own
   // commands.
   if (begun === "" || begun.startsWith("\\")) return own;
-  const ofServer = (await fetchCommandNames(run).catch(() => [])).filter(
+  const serverCommands = (await fetchCommandNames(run).catch(() => [])).filter(
     (name) => !name.includes("|"),
   );
-  return [...own, ...inCaseOf(begun, [...influxqlVerbs, "insert", ...ofServer])];
+  return [...own, ...inCaseOf(begun, [...influxqlVerbs, "insert", ...serverCommands])];
 }
 
 async function afterShellCommand(
@@ -136,9 +136,9 @@ async function afterRedisCommand(
     return fetchNamespaceNames(run, begun);
   if (/\s/.test(before)) return [];
   if (before.startsWith("event.")) {
-    return (await fetchParameterValues(run, "topic", { given: new ParsedArguments(), begun })).map(
-      quoteToken,
-    );
+    return (
+      await fetchParameterCompletions(run, "topic", { given: new ParsedArguments(), begun })
+    ).map(quoteToken);
   }
   const seconds = (await fetchCommandNames(run)).filter((name) => name.startsWith(`${before}|`));
   if (seconds.length === 0) return (await fetchKeyNames(run, begun)).map(quoteToken);

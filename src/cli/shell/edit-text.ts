@@ -13,7 +13,10 @@ import type { ShellSession } from "./session.ts";
  * Returns the edited text. Throws if the editor exits with an error, which is also how users
  * cancel.
  */
-export async function editText({ machine, keyboard }: ShellSession, text: string): Promise<string> {
+export async function editInExternalEditor(
+  { machine, keyboard }: ShellSession,
+  text: string,
+): Promise<string> {
   const { hasUnixShell } = currentPlatform();
   const usual = hasUnixShell ? "vi" : "notepad";
   const editor = machine.env["VISUAL"] || machine.env["EDITOR"] || usual;

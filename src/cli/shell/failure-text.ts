@@ -10,7 +10,7 @@ const CHARS_MAX = 3000;
  * Returns the error's message, which may be empty. The `login` advice is appended for HTTP status
  * 401.
  */
-export function failureText(error: unknown, login: string): string {
+export function formatShellError(error: unknown, login: string): string {
   const { message } = toCronosError(error);
   const text = message.length > CHARS_MAX ? `${message.slice(0, CHARS_MAX)}…` : message;
   return escapeTerminalLine(

@@ -49,7 +49,7 @@ export function exitCodeOf(error: unknown): number {
 }
 
 /** Returns ": did you mean …?", or "" if there is no candidate. */
-export function suggestionSuffix(meant: string | undefined): string {
+export function didYouMeanSuffix(meant: string | undefined): string {
   return meant === undefined ? "" : `: did you mean ${meant}?`;
 }
 

@@ -1,6 +1,6 @@
 /** Implements the shell's `help` and `help NAME` commands. */
 import { nearestName } from "../../base/nearest-name.ts";
-import { suggestionSuffix, usageError } from "./failures.ts";
+import { didYouMeanSuffix, usageError } from "./failures.ts";
 import { runRedisOverHttp } from "./redis-commands.ts";
 import { escapeTerminalLine } from "./safe-text.ts";
 import type { CommandContext } from "./session.ts";
@@ -68,5 +68,5 @@ async function commandHelp(run: CommandContext, name: string): Promise<HelpEntry
     name,
     builtinCommands.map((word) => word.name),
   );
-  throw usageError(`No help for ${name}${suggestionSuffix(meant)}`);
+  throw usageError(`No help for ${name}${didYouMeanSuffix(meant)}`);
 }

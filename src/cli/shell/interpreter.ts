@@ -8,22 +8,22 @@ import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
 import { readSourceBytes, gunzipIfNeeded } from "../transfer/source-bytes.ts";
 import { decodeSourceText } from "../transfer/source-text.ts";
 import { readScriptCommands } from "./command-buffer.ts";
-import { editText } from "./edit-text.ts";
+import { editInExternalEditor } from "./edit-text.ts";
 import {
   OutputClosedError,
   ServerError,
-  suggestionSuffix,
+  didYouMeanSuffix,
   UnknownCommandError,
   usageError,
 } from "./failures.ts";
 import { humanDuration } from "./human-readable.ts";
-import { RedisCommands } from "./redis-commands.ts";
+import { RedisCommandRunner } from "./redis-commands.ts";
 import { runBuiltin } from "./run-builtin.ts";
 import { fetchCommandNames } from "./server-names.ts";
 import type { CommandContext, ShellSession } from "./session.ts";
 import { metaCommandNamed } from "./meta-commands.ts";
-import type { ShellControl } from "./meta-commands.ts";
-import { bareMetaCommands, influxqlVerbs, classifyLine } from "./statement.ts";
+import type { InterpreterOperations } from "./meta-commands.ts";
+import { metaCommandsWithoutBackslash, influxqlVerbs, classifyLine } from "./statement.ts";
 import type { ShellStatement } from "./statement.ts";
 import { tokenize } from "./tokens.ts";
 import { builtinCommands } from "./builtin-commands.ts";
@@ -34,8 +34,8 @@ const LEVELS_MAX = 8;
 /** Runs one command of a script and supplies it with a `CommandContext`. */
 type CommandRunner = (command: (run: CommandContext) => Promise<void>) => Promise<void>;
 
-export class Interpreter implements ShellControl {
-  readonly redis = new RedisCommands();
+export class Interpreter implements InterpreterOperations {
+  readonly redis = new RedisCommandRunner();
   /** The previous command, which \e opens in the editor. */
   lastCommand = "";
   #isOver = false;
@@ -91,7 +91,7 @@ export class Interpreter implements ShellControl {
 
   async editLast(run: CommandContext): Promise<void> {
     if (!run.screen.isInteractive) throw usageError("\\e needs a terminal");
-    const text = await editText(run.session, this.lastCommand);
+    const text = await editInExternalEditor(run.session, this.lastCommand);
     await run.screen.print([text.trimEnd()], "dim");
     await this.#runScript([text], undefined, (command) => command(run));
     this.lastCommand = text.trimEnd();
@@ -103,11 +103,11 @@ export class Interpreter implements ShellControl {
 
   /**
    * Runs a script and stops at the first failure, because later commands may depend on the failed
-   * one. Errors are prefixed with `place` and the line number.
+   * one. Errors are prefixed with `sourceLabel` and the line number.
    */
   async #runScript(
     parts: AsyncIterable<string> | Iterable<string>,
-    place: string | undefined,
+    sourceLabel: string | undefined,
     lend: CommandRunner,
   ): Promise<void> {
     for await (const { text, line } of readScriptCommands(parts)) {
@@ -118,8 +118,8 @@ export class Interpreter implements ShellControl {
           if (run.signal.aborted) throw new OutputClosedError();
         });
       } catch (error) {
-        if (place !== undefined && isError(error) && error.message !== "") {
-          error.message = `${place} ${line}: ${error.message}`;
+        if (sourceLabel !== undefined && isError(error) && error.message !== "") {
+          error.message = `${sourceLabel} ${line}: ${error.message}`;
         }
         throw error;
       }
@@ -136,7 +136,7 @@ export class Interpreter implements ShellControl {
         if (statement.word.isChange) this.#checkNoTransaction(statement.word.name);
         return runBuiltin(run, statement.word, statement.rest);
       case "query": {
-        const { runQuery } = await import("./series-commands.ts");
+        const { runAndPrintInfluxql: runQuery } = await import("./series-commands.ts");
         return runQuery(run, statement.text, () => this.#checkNoTransaction("InfluxQL"));
       }
       case "points":
@@ -165,18 +165,22 @@ export class Interpreter implements ShellControl {
       if (!(error instanceof ServerError && error.message.startsWith("ERR unknown command")))
         throw error;
       const name = tokens[0]?.text ?? "";
-      const hint = suggestionSuffix(await suggestCommand(run, name)) || ": help lists them";
+      const hint = didYouMeanSuffix(await suggestCommand(run, name)) || ": help lists them";
       throw new UnknownCommandError(`Unknown command ${name}${hint}`);
     }
   }
 }
 
 async function suggestCommand(run: CommandContext, name: string): Promise<string | undefined> {
-  const ofServer = await fetchCommandNames(run).catch(() => []);
-  const others = [...influxqlVerbs, "insert", ...ofServer.filter((each) => !each.includes("|"))];
+  const serverCommands = await fetchCommandNames(run).catch(() => []);
+  const others = [
+    ...influxqlVerbs,
+    "insert",
+    ...serverCommands.filter((each) => !each.includes("|")),
+  ];
   const known = [
     ...builtinCommands.map((word) => word.name),
-    ...bareMetaCommands,
+    ...metaCommandsWithoutBackslash,
     ...others.map((each) => each.toUpperCase()),
   ];
   const letters = (text: string): string => Array.from(text.toLowerCase()).sort().join("");

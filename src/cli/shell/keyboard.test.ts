@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
 import { InterruptedError } from "./failures.ts";
-import { Keyboard } from "./keyboard.ts";
+import { TerminalInputReader } from "./keyboard.ts";
 
 const size = { columns: 80, rows: 24 };
 const prompt = "> ";
 
-test("Keyboard passes pasted lines to prompts, but never to a confirmation", async () => {
+test("TerminalInputReader passes pasted lines to prompts, but never to a confirmation", async () => {
   const machine = new ShellMachine({ size });
-  const keyboard = new Keyboard(machine, assert.fail);
+  const keyboard = new TerminalInputReader(machine, assert.fail);
   machine.stdin.write("one\ttab\r\ny\r\n");
   assert.equal(await keyboard.line({ prompt, complete: assert.fail }), "one\ttab");
   const answer = keyboard.answer("Go on? ");
@@ -18,10 +18,10 @@ test("Keyboard passes pasted lines to prompts, but never to a confirmation", asy
   assert.equal(await keyboard.line({ prompt }), "y");
 });
 
-test("Keyboard edits, recalls, drops a line at Ctrl-C and ends at Ctrl-D", async () => {
+test("TerminalInputReader edits, recalls, drops a line at Ctrl-C and ends at Ctrl-D", async () => {
   const machine = new ShellMachine({ size });
   let interrupts = 0;
-  const keyboard = new Keyboard(machine, () => machine.emit("interrupt", ++interrupts));
+  const keyboard = new TerminalInputReader(machine, () => machine.emit("interrupt", ++interrupts));
   const typed = (keys: string): Promise<string | undefined> => {
     const line = keyboard.line({ prompt, history: ["newer", "older"] });
     machine.stdin.write(keys);

@@ -20,7 +20,7 @@ import type { ShellProcess } from "./machine.ts";
  */
 const AHEAD_KEYS_MAX = 100_000;
 
-export interface LineOptions {
+export interface ReadLineOptions {
   readonly prompt: string;
   /** The previous commands, newest first. */
   readonly history?: readonly string[];
@@ -33,7 +33,7 @@ interface Press {
   readonly key: Key;
 }
 
-export class Keyboard {
+export class TerminalInputReader {
   readonly #machine: ShellProcess;
   readonly #interrupt: () => void;
   #presses = new Fifo<Press>();
@@ -51,7 +51,7 @@ export class Keyboard {
   /**
    * Reads a line. Returns undefined at the end of the input, and throws InterruptedError on Ctrl-C.
    */
-  async line({ prompt, history = [], complete }: LineOptions): Promise<string | undefined> {
+  async line({ prompt, history = [], complete }: ReadLineOptions): Promise<string | undefined> {
     let completing: Promise<void> | undefined;
     const editor = createInterface({
       input: new PassThrough(),
@@ -215,14 +215,14 @@ export class Keyboard {
   }
 
   async #withoutTypeAhead<Result>(read: () => Promise<Result>): Promise<Result> {
-    const ahead = this.#presses;
+    const typeAhead = this.#presses;
     this.#presses = new Fifo();
     try {
       return await read();
     } finally {
       for (let press = this.#presses.shift(); press; press = this.#presses.shift())
-        ahead.push(press);
-      this.#presses = ahead;
+        typeAhead.push(press);
+      this.#presses = typeAhead;
     }
   }
 }

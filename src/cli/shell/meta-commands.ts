@@ -2,9 +2,9 @@
  * Defines the meta-commands, which control the shell itself. Most start with a backslash, so they
  * cannot conflict with server commands.
  */
-import { invalidField, describeValidNames } from "../../base/invalid-argument.ts";
+import { invalidFieldError, describeValidNames } from "../../base/invalid-argument.ts";
 import { nearestName } from "../../base/nearest-name.ts";
-import { ServerError, suggestionSuffix, usageError } from "./failures.ts";
+import { ServerError, didYouMeanSuffix, usageError } from "./failures.ts";
 import { printHelp } from "./help.ts";
 import type { HelpEntry } from "./help.ts";
 import { fetchDatabaseNames } from "./server-names.ts";
@@ -14,7 +14,7 @@ import { tokenize } from "./tokens.ts";
 import { ShellTimeZone } from "./zone.ts";
 
 /** The interpreter methods that meta-commands call. */
-export interface ShellControl {
+export interface InterpreterOperations {
   runFile(run: CommandContext, file: string): Promise<void>;
   editLast(run: CommandContext): Promise<void>;
   exit(): void;
@@ -22,7 +22,7 @@ export interface ShellControl {
 
 export interface MetaCommand extends HelpEntry {
   readonly names: readonly string[];
-  run(run: CommandContext, rest: string, control: ShellControl): Promise<void> | void;
+  run(run: CommandContext, rest: string, control: InterpreterOperations): Promise<void> | void;
 }
 
 /** The server's internal database, which SHOW DATABASES does not list. */
@@ -42,7 +42,7 @@ export const metaCommands: readonly MetaCommand[] = [
     run({ session, screen }, rest) {
       const format = rest === "" ? session.format : outputFormats.find((each) => each === rest);
       if (format === undefined)
-        throw invalidField("format", rest, describeValidNames(rest, outputFormats));
+        throw invalidFieldError("format", rest, describeValidNames(rest, outputFormats));
       session.format = format;
       screen.noteIfInteractive(`Results are written as ${format}`);
     },
@@ -127,7 +127,7 @@ async function use(run: CommandContext, rest: string): Promise<void> {
   if (!known.includes(database)) {
     const advice = ": CREATE DATABASE creates one; for a namespace run NAMESPACE USE NAME";
     throw new ServerError(
-      `No database ${database}${suggestionSuffix(nearestName(database, known)) || advice}`,
+      `No database ${database}${didYouMeanSuffix(nearestName(database, known)) || advice}`,
     );
   }
   Object.assign(run.session, { database, policy: policy && unquoted(policy) });
@@ -136,7 +136,7 @@ async function use(run: CommandContext, rest: string): Promise<void> {
 function switched(rest: string, isOn: boolean): boolean {
   if (rest === "") return !isOn;
   if (rest === "on" || rest === "off") return rest === "on";
-  throw invalidField("value", rest, "on or off");
+  throw invalidFieldError("value", rest, "on or off");
 }
 
 function unquoted(text: string): string {

@@ -6,7 +6,7 @@ import { limitDefinitions, limitNames } from "../../engine/limits/limit-names.ts
 import type { LimitName, LimitSubjectKind } from "../../engine/limits/limit-names.ts";
 
 /** The type of a parameter, which selects its parser in read-arguments.ts. */
-export type ValueKind =
+export type ParameterValueKind =
   | "text"
   | "count"
   | "integer"
@@ -20,14 +20,14 @@ export type ValueKind =
 export interface Parameter {
   /** The placeholder for the value in usage text. A parameter without one is a switch. */
   readonly form?: string;
-  readonly kind?: ValueKind;
+  readonly kind?: ParameterValueKind;
   /** The allowed values, if they are restricted. */
   readonly choices?: readonly string[];
   readonly help: string;
 }
 
 /** The keyword for each kind of subject that can have limits. */
-export const limitSubjectKeywords: Readonly<Record<LimitSubjectKind, string>> = {
+export const keywordByLimitSubjectKind: Readonly<Record<LimitSubjectKind, string>> = {
   users: "user",
   keys: "key",
   namespaces: "namespace",
@@ -36,7 +36,7 @@ export const limitSubjectKeywords: Readonly<Record<LimitSubjectKind, string>> = 
 
 const limitParameters = Object.fromEntries(
   limitNames.map((name): [LimitName, Parameter] => {
-    const kinds = limitDefinitions[name].kinds.map((kind) => limitSubjectKeywords[kind]);
+    const kinds = limitDefinitions[name].kinds.map((kind) => keywordByLimitSubjectKind[kind]);
     const help = `For: ${kinds.join(", ")}`;
     const isSize = /bytes/i.test(name);
     return [
@@ -78,7 +78,7 @@ export const builtinParameters = {
   change: { form: "CHANGE", choices: ["set", "remove"], help: "Omit to list the limits" },
   kind: {
     form: "KIND",
-    choices: Object.values(limitSubjectKeywords),
+    choices: Object.values(keywordByLimitSubjectKind),
     help: "What the limits apply to",
   },
   name: { form: "NAME", help: "Name; for an API key, DATABASE/KEY" },

@@ -66,7 +66,7 @@ export function parseUserTime(text: string, setting: TimeParseOptions): number |
  * Returns true if `word` continues the time or duration whose previous word is `last`. The word
  * need not be valid: "tomorrow 25:00" must be an error, not midnight followed by a payload.
  */
-export function isTimeContinuation(last: string, word: string): boolean {
+export function continuesTimeExpression(last: string, word: string): boolean {
   const before = last.toLowerCase();
   const next = word.toLowerCase();
   const isDay = nearDays.includes(before) || weekdayOf(before) >= 0 || /^\d+-\d+-\d+$/.test(before);
@@ -103,16 +103,17 @@ function calendarTime(text: string, { now, zone, isAhead }: TimeParseOptions): n
     dayAndRest.exec(local ?? text) ?? [];
   const sinceMidnight = clockOf(rest, day !== undefined);
   if (sinceMidnight === undefined) return undefined;
-  const firstAhead = (midnight: number, stepMs: number): number => {
+  const firstFutureTime = (midnight: number, stepMs: number): number => {
     const time = timeOf(midnight + sinceMidnight);
     return time > now ? time : timeOf(midnight + stepMs + sinceMidnight);
   };
-  if (day === undefined) return isAhead ? firstAhead(today, DAY_MS) : timeOf(today + sinceMidnight);
+  if (day === undefined)
+    return isAhead ? firstFutureTime(today, DAY_MS) : timeOf(today + sinceMidnight);
   if (weekdayOf(day) >= 0) {
     const days = (weekdayOf(day) - new Date(today).getUTCDay() + 7) % 7;
     // Accept a weekday only for future times. In a time range, it could mean last week or next
     // week.
-    return isAhead ? firstAhead(today + days * DAY_MS, 7 * DAY_MS) : undefined;
+    return isAhead ? firstFutureTime(today + days * DAY_MS, 7 * DAY_MS) : undefined;
   }
   const near = nearDays.indexOf(day);
   const midnight = near >= 0 ? today + (near - 1) * DAY_MS : dateOf(day);

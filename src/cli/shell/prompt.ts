@@ -2,7 +2,7 @@
  * Runs the interactive shell: prints the greeting, then reads and runs commands until the user
  * exits.
  */
-import { CommandBuffer } from "./command-buffer.ts";
+import { MultilineCommandBuffer } from "./command-buffer.ts";
 import { completeLine } from "./complete-line.ts";
 import { ConnectionError } from "../connection-error.ts";
 import {
@@ -17,7 +17,7 @@ import { runRedisOverHttp } from "./redis-commands.ts";
 import { escapeTerminalLine } from "./safe-text.ts";
 import type { CommandContext, ShellSession } from "./session.ts";
 import { classifyLine } from "./statement.ts";
-import { failureText } from "./failure-text.ts";
+import { formatShellError } from "./failure-text.ts";
 import { displayWidth } from "./text-width.ts";
 
 const PASSWORD_TRIES_MAX = 3;
@@ -27,12 +27,12 @@ const PASSWORD_TRIES_MAX = 3;
  */
 const HINTS_MAX = 3;
 
-export class Prompt {
+export class ShellRepl {
   readonly #session: ShellSession;
   readonly #interpreter: Interpreter;
-  readonly #buffer = new CommandBuffer();
+  readonly #buffer = new MultilineCommandBuffer();
   /** The user's home namespace, which applies until NAMESPACE USE. */
-  #home = "";
+  #homeNamespace = "";
   #homeOf: unknown;
   #hintsLeft = HINTS_MAX;
 
@@ -77,7 +77,7 @@ export class Prompt {
     const { link, keyboard } = run.session;
     for (let tries = 0; ; tries++) {
       try {
-        return await this.#findHome(run);
+        return await this.#findHomeNamespace(run);
       } catch (error) {
         const isRefused = error instanceof ServerError && error.status === 401;
         if (!isRefused || tries === PASSWORD_TRIES_MAX) throw error;
@@ -92,7 +92,7 @@ export class Prompt {
     }
   }
 
-  async #findHome(run: CommandContext): Promise<void> {
+  async #findHomeNamespace(run: CommandContext): Promise<void> {
     this.#homeOf = run.session.link.login;
     const ask = runRedisOverHttp(run, ["NAMESPACE", "CURRENT"]);
     const current = await ask.catch((error: unknown) => {
@@ -100,7 +100,7 @@ export class Prompt {
       if (error instanceof ServerError && [403, 429].includes(error.status)) return "";
       throw error;
     });
-    this.#home = String(current);
+    this.#homeNamespace = String(current);
   }
 
   /** Reads the next complete command. Returns undefined at the end of the input. */
@@ -130,7 +130,7 @@ export class Prompt {
     try {
       await session.run(async (run) => {
         await this.#interpreter.execute(run, command);
-        if (this.#homeOf !== session.link.login) await this.#findHome(run);
+        if (this.#homeOf !== session.link.login) await this.#findHomeNamespace(run);
       });
     } catch (error) {
       isKnown = !(error instanceof UnknownCommandError);
@@ -144,7 +144,7 @@ export class Prompt {
     const { screen, keyboard } = this.#session;
     if (error instanceof OutputClosedError) return;
     this.#buffer.take();
-    const text = failureText(error, "log in with: AUTH user password");
+    const text = formatShellError(error, "log in with: AUTH user password");
     if (text !== "") screen.note(text, error instanceof InterruptedError ? "dim" : "red");
     // Stop at the first failure, as a script does. Commands pasted after a failed BEGIN must not
     // run outside the transaction.
@@ -152,11 +152,11 @@ export class Prompt {
   }
 
   #promptText(): string {
-    const { namespace = this.#home, database } = this.#session;
+    const { namespace = this.#homeNamespace, database } = this.#session;
     const { transaction } = this.#interpreter.redis;
-    const place = [namespace, database].filter((part) => part).join("/");
+    const scope = [namespace, database].filter((part) => part).join("/");
     const text = escapeTerminalLine(
-      transaction === undefined ? place : `${place} (${transaction})`,
+      transaction === undefined ? scope : `${scope} (${transaction})`,
     );
     return `${this.#buffer.isOpen ? "...".padStart(displayWidth(text)) : text}> `;
   }

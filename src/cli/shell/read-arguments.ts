@@ -11,22 +11,27 @@
  * intended.
  */
 import { isUtf8 } from "node:buffer";
-import { abbreviateValue, invalidField } from "../../base/invalid-argument.ts";
+import { abbreviateValue, invalidFieldError } from "../../base/invalid-argument.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { parseSize } from "../../server/config/units.ts";
 import { ParsedArguments } from "./arguments.ts";
 import type { ArgumentValue } from "./arguments.ts";
-import { suggestionSuffix, usageError } from "./failures.ts";
-import type { ParameterName, ValueKind } from "./parameters.ts";
+import { didYouMeanSuffix, usageError } from "./failures.ts";
+import type { ParameterName, ParameterValueKind } from "./parameters.ts";
 import { tokenFromArgument } from "./tokens.ts";
 import type { Token } from "./tokens.ts";
-import { isTimeContinuation, parseUserDuration, parseUserTime } from "./parse-user-time.ts";
-import { keywordsOf, parameterOf, positionalsOf, usageOf } from "./builtin-grammar.ts";
+import { continuesTimeExpression, parseUserDuration, parseUserTime } from "./parse-user-time.ts";
+import {
+  keywordParametersOf,
+  builtinParameterByName,
+  positionalParametersOf,
+  usageOf,
+} from "./builtin-grammar.ts";
 import type { PositionalParameter } from "./builtin-grammar.ts";
 import type { BuiltinCommand } from "./builtin-commands.ts";
 import type { ShellTimeZone } from "./zone.ts";
 
-export interface TimeContext {
+export interface CurrentTimeAndZone {
   readonly now: number;
   readonly zone: ShellTimeZone;
 }
@@ -34,10 +39,10 @@ export interface TimeContext {
 interface NumberKind {
   readonly expected: string;
   readonly hasSeveralTokens?: true;
-  read(text: string, moment: TimeContext): number | undefined;
+  read(text: string, moment: CurrentTimeAndZone): number | undefined;
 }
 
-const numberKinds: Readonly<Record<Exclude<ValueKind, "text">, NumberKind>> = {
+const numberKinds: Readonly<Record<Exclude<ParameterValueKind, "text">, NumberKind>> = {
   count: { expected: "a whole number from 1", read: (text) => numberIf(/^[1-9]\d{0,14}$/, text) },
   integer: { expected: "a whole number", read: (text) => numberIf(/^[+-]?\d{1,15}$/, text) },
   rate: { expected: "a pace such as 10/s or 100/m", read: rateOf },
@@ -81,7 +86,7 @@ const flag = /^--([a-z][a-zA-Z-]*)(?:=(.*))?$/s;
 export function readArguments(
   word: BuiltinCommand,
   tokens: readonly Token[],
-  moment: TimeContext,
+  moment: CurrentTimeAndZone,
 ): ParsedArguments {
   const reader = new ArgumentReader(word, moment);
   reader.read(tokens);
@@ -91,7 +96,7 @@ export function readArguments(
 export class ArgumentReader {
   readonly given = new ParsedArguments();
   readonly #word: BuiltinCommand;
-  readonly #moment: TimeContext;
+  readonly #moment: CurrentTimeAndZone;
   readonly #keywords: readonly ParameterName[];
   /** The positional parameters that have no value yet. */
   #positionals: readonly PositionalParameter[];
@@ -104,11 +109,11 @@ export class ArgumentReader {
   /** The keyword at the end of the input whose value is missing, if any. */
   unfinished: ParameterName | undefined;
 
-  constructor(word: BuiltinCommand, moment: TimeContext) {
+  constructor(word: BuiltinCommand, moment: CurrentTimeAndZone) {
     this.#word = word;
     this.#moment = moment;
-    this.#keywords = keywordsOf(word);
-    this.#positionals = positionalsOf(word);
+    this.#keywords = keywordParametersOf(word);
+    this.#positionals = positionalParametersOf(word);
   }
 
   get freePositionals(): readonly PositionalParameter[] {
@@ -132,12 +137,12 @@ export class ArgumentReader {
     const { given, unfinished } = this;
     if (unfinished !== undefined) {
       throw usageError(
-        `${unfinished} needs a value: ${unfinished} ${parameterOf(unfinished).form}`,
+        `${unfinished} needs a value: ${unfinished} ${builtinParameterByName(unfinished).form}`,
       );
     }
     const missing = this.#positionals.find(({ isOptional }) => !isOptional);
     if (missing !== undefined) {
-      const { form } = parameterOf(missing.name);
+      const { form } = builtinParameterByName(missing.name);
       throw usageError(`${form} is missing: ${usageOf(this.#word)}, as in: ${this.#word.example}`);
     }
     const both = exclusivePairs.find((pair) => pair.every((name) => given.has(name)));
@@ -152,10 +157,10 @@ export class ArgumentReader {
     if (keyword === undefined) {
       const meant = nearestName(name, known);
       // The flag's value is omitted because it may be a password.
-      throw usageError(`Unknown flag --${name}${suggestionSuffix(meant && `--${meant}`)}`);
+      throw usageError(`Unknown flag --${name}${didYouMeanSuffix(meant && `--${meant}`)}`);
     }
     if (value !== undefined) {
-      if (parameterOf(keyword).form === undefined)
+      if (builtinParameterByName(keyword).form === undefined)
         throw usageError(`Flag --${name} takes no value`);
       this.#tokens.push(tokenFromArgument(value));
     }
@@ -163,7 +168,7 @@ export class ArgumentReader {
   }
 
   #clause(name: ParameterName): void {
-    if (parameterOf(name).form === undefined) return this.#set(name, true);
+    if (builtinParameterByName(name).form === undefined) return this.#set(name, true);
     const token = this.#tokens.pop();
     if (token === undefined) this.unfinished = name;
     else this.#set(name, this.#valueOf(name, token));
@@ -177,49 +182,49 @@ export class ArgumentReader {
   }
 
   #positional(token: Token): void {
-    const at = this.#positionals.findIndex((place, index) => {
-      return !isSkipped(place, token, this.#positionals[index + 1]);
+    const at = this.#positionals.findIndex((positional, index) => {
+      return !isSkipped(positional, token, this.#positionals[index + 1]);
     });
-    const place = this.#positionals[at];
-    if (place === undefined) throw this.#surplus(token);
-    if (place.isOptional && !token.isQuoted) this.#possibleTypos.push(token.text);
+    const positional = this.#positionals[at];
+    if (positional === undefined) throw this.#surplus(token);
+    if (positional.isOptional && !token.isQuoted) this.#possibleTypos.push(token.text);
     this.#positionals = this.#positionals.slice(at + 1);
-    this.#set(place.name, this.#valueOf(place.name, token));
+    this.#set(positional.name, this.#valueOf(positional.name, token));
   }
 
   #set(name: ParameterName, value: ArgumentValue): void {
     if (this.given.has(name)) throw usageError(`${name} is given twice`);
     this.given.values.set(name, value);
-    this.#positionals = this.#positionals.filter((place) => place.name !== name);
+    this.#positionals = this.#positionals.filter((positional) => positional.name !== name);
   }
 
   #valueOf(name: ParameterName, token: Token): ArgumentValue {
     if (name === "payload") return token;
-    const { kind = "text", choices } = parameterOf(name);
+    const { kind = "text", choices } = builtinParameterByName(name);
     let text = textOf(name, token);
     if (choices !== undefined && !choices.includes(text)) {
-      throw invalidField(
+      throw invalidFieldError(
         name,
         text,
-        choices.join(" or ") + suggestionSuffix(nearestName(text, choices)),
+        choices.join(" or ") + didYouMeanSuffix(nearestName(text, choices)),
       );
     }
     if (kind === "text") {
       // Reject an empty value, so that an unset variable in a script cannot widen a filter.
-      if (text === "") throw invalidField(name, text, "at least one character");
+      if (text === "") throw invalidFieldError(name, text, "at least one character");
       return token;
     }
     const { expected, hasSeveralTokens, read } = numberKinds[kind];
     for (let last = token; !last.isQuoted;) {
       const next = this.#tokens.at(-1);
       if (!hasSeveralTokens || next === undefined || next.isQuoted) break;
-      if (!isTimeContinuation(last.text, next.text)) break;
+      if (!continuesTimeExpression(last.text, next.text)) break;
       text += ` ${next.text}`;
       last = next;
       this.#tokens.pop();
     }
     const value = read(text, this.#moment);
-    if (value === undefined) throw invalidField(name, text, expected);
+    if (value === undefined) throw invalidFieldError(name, text, expected);
     return value;
   }
 
@@ -231,7 +236,7 @@ export class ArgumentReader {
       return meant === undefined ? [] : [typed === text ? meant : `${meant} instead of ${typed}`];
     });
     const { name, example } = this.#word;
-    const hint = suggestionSuffix(hints[0]) || `: see help ${name}, or this example: ${example}`;
+    const hint = didYouMeanSuffix(hints[0]) || `: see help ${name}, or this example: ${example}`;
     return usageError(`Unexpected ${abbreviateValue(text)} after ${name}${hint}`);
   }
 }
@@ -246,8 +251,8 @@ function isSkipped(
 ): boolean {
   if (!isOptional || next === undefined) return false;
   if (next.name === "payload") return !token.isQuoted && /^[{[]/.test(token.text);
-  if (parameterOf(name).choices === undefined) return false;
-  const { choices, kind } = parameterOf(next.name);
+  if (builtinParameterByName(name).choices === undefined) return false;
+  const { choices, kind } = builtinParameterByName(next.name);
   return choices?.includes(token.text) ?? (kind === "count" && /^\d/.test(token.text));
 }
 
@@ -256,7 +261,7 @@ function isNear(keyword: string, typed: string): boolean {
 }
 
 function textOf(name: string, { bytes, text }: Token): string {
-  if (!isUtf8(bytes)) throw invalidField(name, text, "UTF-8");
+  if (!isUtf8(bytes)) throw invalidFieldError(name, text, "UTF-8");
   return text;
 }
 

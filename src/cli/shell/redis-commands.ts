@@ -18,7 +18,7 @@ import { findRespAddress } from "./resp-address.ts";
 import { RespConnection } from "./resp-connection.ts";
 import type { CommandContext } from "./session.ts";
 import type { Token } from "./tokens.ts";
-import { withReconnect, untilInterrupted } from "./waiting.ts";
+import { withReconnect, waitUntilDoneOrCtrlC } from "./waiting.ts";
 
 /**
  * The commands that stream messages. The patterns in this file match the first two words in lower
@@ -42,7 +42,7 @@ const destructiveCommands: readonly (readonly [RegExp, string])[] = [
   [/^acl deluser$/, "ACL DELUSER deletes users, and ends their connections."],
 ];
 
-export class RedisCommands {
+export class RedisCommandRunner {
   #connection: RespConnection | undefined;
   #transaction: "BEGIN" | "MULTI" | undefined;
   #isWatching = false;
@@ -58,7 +58,7 @@ export class RedisCommands {
     const head = `${name} ${second}`;
     const words = tokens.map(({ bytes }) => bytes);
     this.#checkUse(head, texts);
-    if (streamingCommands.test(head)) return untilInterrupted(run, follow(run, words));
+    if (streamingCommands.test(head)) return waitUntilDoneOrCtrlC(run, follow(run, words));
     const danger = destructiveCommands.find(([names]) => names.test(head));
     if (danger !== undefined) await run.confirm(danger[1]);
     let reply: JsonReply;
@@ -104,8 +104,8 @@ export class RedisCommands {
     if (head.startsWith("hello ") && (texts.length > 2 || (texts[1] ?? "3") !== "3")) {
       throw usageError("The shell speaks RESP3, and logs in with: AUTH user password");
     }
-    const isOfSession = /^(?:auth|select) /.test(head) || head === "namespace use";
-    if (isOfSession && this.#transaction !== undefined) {
+    const isSessionCommand = /^(?:auth|select) /.test(head) || head === "namespace use";
+    if (isSessionCommand && this.#transaction !== undefined) {
       throw usageError(`End the ${this.#transaction} before you change the user or the namespace`);
     }
   }
@@ -149,10 +149,10 @@ export class RedisCommands {
     connection: RespConnection,
     { words, name }: { readonly words: readonly Buffer[]; readonly name: string },
   ): Promise<JsonReply> {
-    const tell = (push: JsonReply): Promise<void> =>
+    const printPush = (push: JsonReply): Promise<void> =>
       run.screen.print([formatPushMessage(push, run.format)]);
     try {
-      const reply = await connection.request(words, run.signal, tell);
+      const reply = await connection.request(words, run.signal, printPush);
       this.#trackState(name, true);
       return reply;
     } catch (error) {

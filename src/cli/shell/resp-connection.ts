@@ -90,7 +90,7 @@ export class RespConnection {
   ): Promise<JsonReply> {
     this.send(command);
     for (;;) {
-      const frame = await this.#take(signal);
+      const frame = await this.#readFrame(signal);
       if (frame[0] !== PUSH) return replyOf(frame);
       await onPush?.(replyOf(frame));
     }
@@ -102,7 +102,7 @@ export class RespConnection {
 
   /** Returns the next reply or push message. */
   async next(signal: AbortSignal): Promise<JsonReply> {
-    return replyOf(await this.#take(signal));
+    return replyOf(await this.#readFrame(signal));
   }
 
   close(): void {
@@ -113,7 +113,7 @@ export class RespConnection {
    * Reads the next frame. An abort closes the connection, because a late reply would be mistaken
    * for the next command's reply.
    */
-  async #take(signal: AbortSignal): Promise<Buffer> {
+  async #readFrame(signal: AbortSignal): Promise<Buffer> {
     const close = (): void => this.close();
     signal.addEventListener("abort", close);
     try {

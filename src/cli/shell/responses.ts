@@ -26,7 +26,10 @@ export type ScheduleResponse = Pick<
 export type DeadLetterErrorResponse = Omit<ValueOf<typeof DeadLetterErrorBody>, "example">;
 export type TaskResponse = ValueOf<typeof TaskBody>;
 export type WorkflowResponse = ValueOf<typeof WorkflowSchema>;
-export type Backlog = Pick<TopicResponse, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
+export type TopicBacklogStats = Pick<
+  TopicResponse,
+  "waiting" | "retrying" | "out" | "dead" | "oldestDueAt"
+>;
 
 export interface EventResponse {
   readonly topic: string;
@@ -50,12 +53,12 @@ export interface DeadLetterResponse extends EventResponse {
 }
 
 /** An entry in an event's history, or a notification sent to the watchers of a topic. */
-export type EventNoticeResponse = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?: string };
+export type EventLifecycleEntry = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?: string };
 
 export interface EventHistoryResponse extends EventResponse {
   readonly state: string;
   readonly groups: ValueOf<typeof lifecycleFields.groups>;
-  readonly history: readonly EventNoticeResponse[];
+  readonly history: readonly EventLifecycleEntry[];
 }
 
 export interface SearchResponse<Item> {

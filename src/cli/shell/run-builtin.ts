@@ -2,7 +2,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { ParsedArguments } from "./arguments.ts";
-import { ServerError, suggestionSuffix, usageError } from "./failures.ts";
+import { ServerError, didYouMeanSuffix, usageError } from "./failures.ts";
 import { readArguments } from "./read-arguments.ts";
 import { CommandContext } from "./session.ts";
 import { namesSharedWithRedis } from "./statement.ts";
@@ -32,7 +32,7 @@ export async function runBuiltin(
     // Drop the server's own suggestion, which continues with advice meant for API users.
     const message = meant === undefined ? error.message : error.message.split(": did you mean")[0];
     throw new ServerError(
-      message + (suggestionSuffix(meant) || redisHint(word, typed)),
+      message + (didYouMeanSuffix(meant) || redisHint(word, typed)),
       error.status,
     );
   }
@@ -60,7 +60,7 @@ async function suggestName(
   run: CommandContext,
   given: ParsedArguments,
 ): Promise<string | undefined> {
-  const { fetchParameterValues: valuesOf } = await import("./server-names.ts");
+  const { fetchParameterCompletions: valuesOf } = await import("./server-names.ts");
   for (const name of ["topic", "group", "schedule"] as const) {
     const typed = given.text(name);
     if (typed === undefined) continue;

@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import { OutputClosedError } from "./failures.ts";
-import type { Keyboard } from "./keyboard.ts";
+import type { TerminalInputReader } from "./keyboard.ts";
 import type { TerminalOutput, ShellProcess } from "./machine.ts";
 import { escapeTerminalLine, escapeTerminalText } from "./safe-text.ts";
 import { truncateToWidth, displayWidth } from "./text-width.ts";
@@ -17,14 +17,14 @@ const more = "-- more: space for a page, Enter for a line, a for all, q to stop 
 
 export class Screen {
   readonly #machine: ShellProcess;
-  readonly #keyboard: Keyboard;
+  readonly #keyboard: TerminalInputReader;
   #signal = new AbortController().signal;
   /** The number of rows that can be written before the pager pauses. */
   #rowsLeft = Infinity;
   #hasProgress = false;
   #isFullScreen = false;
 
-  constructor(machine: ShellProcess, keyboard: Keyboard) {
+  constructor(machine: ShellProcess, keyboard: TerminalInputReader) {
     this.#machine = machine;
     this.#keyboard = keyboard;
   }

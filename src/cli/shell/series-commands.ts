@@ -6,7 +6,7 @@ import { printStatement } from "../../influxql/print-statement.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import type { StatementResponse } from "./responses.ts";
 import { ServerError, usageError } from "./failures.ts";
-import { parseJsonWithBigints, SeriesTables } from "./series-tables.ts";
+import { parseJsonWithBigints, SeriesTablePrinter } from "./series-tables.ts";
 import type { CommandContext } from "./session.ts";
 
 const CHUNK_ROWS = 1000;
@@ -20,7 +20,7 @@ interface Chunk {
  * Runs a query and prints its results. `beforeChange` is called before a write, and can throw to
  * prevent it.
  */
-export async function runQuery(
+export async function runAndPrintInfluxql(
   run: CommandContext,
   q: string,
   beforeChange: () => void,
@@ -35,7 +35,7 @@ export async function runQuery(
       database === undefined || destroying.startsWith("DROP DATABASE") ? "" : ` in ${database}`;
     await run.confirm(`${destroying}${where} cannot be undone.`);
   }
-  const tables = new SeriesTables(run);
+  const tables = new SeriesTablePrinter(run);
   for await (const result of streamQueryResults(run, q)) await tables.add(result);
   if (tables.isEmpty && run.format === "table")
     await run.screen.print([isChange ? "OK" : "No rows"]);

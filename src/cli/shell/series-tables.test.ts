@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
-import { parseJsonWithBigints, SeriesTables } from "./series-tables.ts";
+import { parseJsonWithBigints, SeriesTablePrinter } from "./series-tables.ts";
 import type { StatementResponse } from "./responses.ts";
 import { ShellSession } from "./session.ts";
 
@@ -14,14 +14,14 @@ const part = (host: string): string => {
 async function written(output: "json" | "csv"): Promise<string[]> {
   const machine = new ShellMachine();
   await new ShellSession(machine, { output }).run(async (run) => {
-    const tables = new SeriesTables(run);
+    const tables = new SeriesTablePrinter(run);
     for (const host of ["a", "@b"])
       await tables.add(parseJsonWithBigints(part(host)) as StatementResponse);
   });
   return machine.written.stdout.split("\n");
 }
 
-test("SeriesTables keeps all digits, and puts name and tags in each row of machine-readable output", async () => {
+test("SeriesTablePrinter keeps all digits, and puts name and tags in each row of machine-readable output", async () => {
   const rest =
     '"time":"2020-01-31T12:00:00.000000001Z","v":9223372036854775807,' +
     '"series":"[1234567890123456789]"';

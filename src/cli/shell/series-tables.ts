@@ -7,7 +7,7 @@ import type { StatementResponse, SeriesResponse } from "./responses.ts";
 import { tagsText } from "./columns.ts";
 import { timeText } from "./human-readable.ts";
 import { escapeTerminalLine } from "./safe-text.ts";
-import { Table } from "./table.ts";
+import { TablePrinter } from "./table.ts";
 import type { Column, OutputContext } from "./table.ts";
 import type { ShellTimeZone } from "./zone.ts";
 
@@ -16,14 +16,14 @@ type Row = NonNullable<SeriesResponse["values"]>[number];
 const rfc3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(?:Z|[+-]\d\d:\d\d)$/;
 const textOrLarge = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[,[])(-?\d{16,})(?=[,\]])/g;
 
-export class SeriesTables {
+export class SeriesTablePrinter {
   readonly #view: OutputContext;
   readonly #hasHeadings: boolean;
   /**
    * Identifies the columns and heading of the current table. A new table starts when they change.
    */
   #shape = "";
-  #table: Table<Row> | undefined;
+  #table: TablePrinter<Row> | undefined;
 
   constructor(view: OutputContext, { isStream = false } = {}) {
     this.#view = view;
@@ -62,7 +62,7 @@ export class SeriesTables {
       const objectOf = (row: Row): object =>
         Object.fromEntries(keys.map((key, at) => [key, row[at]]));
       const all = names.map((key, at) => columnOf(key, at, rows));
-      this.#table = new Table(this.#view, all, objectOf);
+      this.#table = new TablePrinter(this.#view, all, objectOf);
       this.#shape = shape;
     }
     await this.#table.add(rows);

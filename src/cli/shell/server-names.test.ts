@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
-import { fetchKeyNames, fetchMeasurementNames, FETCHED_NAMES_MAX } from "./server-names.ts";
+import { fetchKeyNames, fetchMeasurementNames, COMPLETION_NAMES_MAX } from "./server-names.ts";
 import { ShellSession } from "./session.ts";
 
 test("names are fetched by a literal prefix, and their number is limited", async (t) => {
@@ -14,7 +14,7 @@ test("names are fetched by a literal prefix, and their number is limited", async
   t.after(() => session.close());
   await session.run(async (run) => {
     assert.deepEqual(await fetchKeyNames(run, "a*"), ["a*b"]);
-    assert.equal((await fetchKeyNames(run, "key:")).length, FETCHED_NAMES_MAX);
+    assert.equal((await fetchKeyNames(run, "key:")).length, COMPLETION_NAMES_MAX);
     assert.deepEqual(await fetchMeasurementNames(run, "a/"), ["a/b"]);
   });
 });

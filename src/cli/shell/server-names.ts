@@ -16,13 +16,13 @@ import { readWorkflows } from "./words/workflows.ts";
 /**
  * The maximum number of names to fetch for objects that can number in the millions, such as keys.
  */
-export const FETCHED_NAMES_MAX = 50;
+export const COMPLETION_NAMES_MAX = 50;
 
 /**
  * Returns possible values of a parameter, given the earlier arguments. The result may include
  * values that do not start with `begun`.
  */
-export async function fetchParameterValues(
+export async function fetchParameterCompletions(
   run: CommandContext,
   name: ParameterName,
   { given, begun }: { readonly given: ParsedArguments; readonly begun: string },
@@ -45,7 +45,7 @@ export async function fetchParameterValues(
       const query = {
         topic,
         prefix: begun || undefined,
-        limit: FETCHED_NAMES_MAX,
+        limit: COMPLETION_NAMES_MAX,
         payloadBytesMax: 0,
       };
       const { items } = await run.get<SearchResponse<EventResponse>>(apiPath`events`, query);
@@ -82,7 +82,7 @@ export async function fetchKeyNames(run: CommandContext, begun: string): Promise
     "MATCH",
     pattern,
     "COUNT",
-    String(FETCHED_NAMES_MAX),
+    String(COMPLETION_NAMES_MAX),
   ]);
   return textsIn(Array.isArray(reply) ? reply[1] : []);
 }
@@ -95,7 +95,7 @@ export function fetchMeasurementNames(run: CommandContext, begun: string): Promi
   const pattern = begun.replaceAll(/[^\p{L}\p{N}_ ]/gu, ".");
   return namesFromQuery(
     run,
-    `SHOW MEASUREMENTS WITH MEASUREMENT =~ /^${pattern}/ LIMIT ${FETCHED_NAMES_MAX}`,
+    `SHOW MEASUREMENTS WITH MEASUREMENT =~ /^${pattern}/ LIMIT ${COMPLETION_NAMES_MAX}`,
   );
 }
 

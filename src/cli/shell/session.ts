@@ -13,7 +13,7 @@ import type { OutputFormat } from "./formats.ts";
 import { ShellHttpClient } from "./shell-http-client.ts";
 import type { QueryParameters } from "../http-client.ts";
 import type { ShellRequest } from "./shell-http-client.ts";
-import { Keyboard } from "./keyboard.ts";
+import { TerminalInputReader } from "./keyboard.ts";
 import type { ShellProcess } from "./machine.ts";
 import { escapeTerminalLine } from "./safe-text.ts";
 import { Screen } from "./screen.ts";
@@ -41,7 +41,7 @@ export class ShellSession {
   readonly machine: ShellProcess;
   readonly options: SessionOptions;
   readonly link: ShellHttpClient;
-  readonly keyboard: Keyboard;
+  readonly keyboard: TerminalInputReader;
   readonly screen: Screen;
   /** The current namespace, or undefined for the user's home namespace. */
   namespace: string | undefined;
@@ -69,7 +69,7 @@ export class ShellSession {
     const { user, passwordFile } = options;
     const password = passwordFile === undefined ? undefined : passwordIn(passwordFile);
     this.link.login = resolveLogin(this.link.url, { user, password }, machine.env);
-    this.keyboard = new Keyboard(machine, this.#interrupt);
+    this.keyboard = new TerminalInputReader(machine, this.#interrupt);
     this.screen = new Screen(machine, this.keyboard);
     this.namespace = options.namespace;
     this.database = options.db;

@@ -40,14 +40,14 @@ export class ShellHttpClient extends HttpClient {
    * Returns the response if its status indicates success. Throws ServerError, ConnectionError or
    * the signal's abort reason.
    */
-  async open(asked: ShellRequest): Promise<HttpClientResponse> {
-    const answerMs = asked.path === "/query" ? 0 : RESPONSE_TIMEOUT_MS;
+  async open(shellRequest: ShellRequest): Promise<HttpClientResponse> {
+    const answerMs = shellRequest.path === "/query" ? 0 : RESPONSE_TIMEOUT_MS;
     // There is no idle timeout, because a stream may be quiet. Redirects are not followed, because
     // a command may contain a password.
-    const answer = await this.send({ ...asked, answerMs, silenceMs: 0, redirects: 0 });
+    const answer = await this.send({ ...shellRequest, answerMs, silenceMs: 0, redirects: 0 });
     const { status } = answer;
     const { headers } = answer.message;
-    if (answer.ok || status === asked.alsoTaken) return answer;
+    if (answer.ok || status === shellRequest.alsoTaken) return answer;
     const reason = extractErrorMessage(await answer.text()).slice(0, REASON_CHARS_MAX);
     const isOurs = headers["content-type"]?.includes("json") === true && reason !== "";
     const message = isOurs ? reason : `${this.displayAddress} answers with the status ${status}`;
@@ -57,8 +57,8 @@ export class ShellHttpClient extends HttpClient {
     throw new ServerError(message + when, status, seconds * 1000);
   }
 
-  async json<Body>(asked: ShellRequest): Promise<Body> {
-    const text = await (await this.open(asked)).text();
+  async json<Body>(shellRequest: ShellRequest): Promise<Body> {
+    const text = await (await this.open(shellRequest)).text();
     try {
       return JSON.parse(text) as Body;
     } catch {

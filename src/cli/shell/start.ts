@@ -7,7 +7,7 @@ import type { ShellProcess } from "./machine.ts";
 import { runBuiltin } from "./run-builtin.ts";
 import { ShellSession } from "./session.ts";
 import type { SessionOptions } from "./session.ts";
-import { failureText } from "./failure-text.ts";
+import { formatShellError } from "./failure-text.ts";
 import type { BuiltinCommand } from "./builtin-commands.ts";
 
 export interface ShellOptions extends SessionOptions {
@@ -15,7 +15,7 @@ export interface ShellOptions extends SessionOptions {
   readonly command?: readonly string[] | undefined;
 }
 
-export function startBuiltin(
+export function runBuiltinInNewSession(
   machine: ShellProcess,
   options: SessionOptions,
   { word, args }: { readonly word: BuiltinCommand; readonly args: readonly string[] },
@@ -34,7 +34,7 @@ export function startShell(machine: ShellProcess, options: ShellOptions): Promis
     session.isInputTaken = command === undefined;
     try {
       if (command === undefined && session.screen.isInteractive) {
-        const { Prompt } = await import("./prompt.ts");
+        const { ShellRepl: Prompt } = await import("./prompt.ts");
         await new Prompt(session, interpreter).run();
         if (interpreter.redis.transaction)
           session.screen.note("The open transaction is rolled back");
@@ -58,7 +58,7 @@ async function inSession(
     await use(session);
     return shellExitCodes.ok;
   } catch (error) {
-    const text = failureText(error, "set CRONOS_PASSWORD, or pass --user and --password-file");
+    const text = formatShellError(error, "set CRONOS_PASSWORD, or pass --user and --password-file");
     const isDefault = options.server === undefined && !machine.env["CRONOS_URL"];
     const isAbsent = error instanceof ConnectionError && isDefault;
     const advice = isAbsent

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { endsQuery, classifyLine } from "./statement.ts";
+import { isLastLineOfQuery, classifyLine } from "./statement.ts";
 
 const lines = {
   nothing: ["", " ", "# a", "-- a", ";"],
@@ -44,11 +44,11 @@ test("classifyLine() leaves a semicolon where it may be data", () => {
   assert.equal(Reflect.get(classifyLine("publish a b c;"), "rest"), "a b c;");
 });
 
-test("endsQuery() ignores a semicolon in a string, a pattern or a comment", () => {
+test("isLastLineOfQuery() ignores a semicolon in a string, a pattern or a comment", () => {
   for (const line of ["a;", "a; -- b", "", "a =~ /it's--/;", "a / b;", "show databases"]) {
-    assert.ok(endsQuery(line), line);
+    assert.ok(isLastLineOfQuery(line), line);
   }
   for (const line of ["DELETE FROM m", "a = '; --'", "a -- b;", "a =~ /; --/"]) {
-    assert.ok(!endsQuery(line), line);
+    assert.ok(!isLastLineOfQuery(line), line);
   }
 });

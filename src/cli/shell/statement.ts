@@ -18,7 +18,13 @@ export type ShellStatement =
   | { readonly kind: "redis"; readonly text: string };
 
 /** The meta-commands that need no backslash. */
-export const bareMetaCommands: readonly string[] = ["help", "use", "exit", "quit", "clear"];
+export const metaCommandsWithoutBackslash: readonly string[] = [
+  "help",
+  "use",
+  "exit",
+  "quit",
+  "clear",
+];
 
 /** The built-in commands whose names are also Redis commands. */
 export const namesSharedWithRedis: readonly string[] = ["publish", "watch", "move"];
@@ -45,7 +51,7 @@ export function classifyLine(line: string): ShellStatement {
   // Ignore a trailing semicolon, which SQL users add out of habit.
   const bareRest = rest.replace(/;$/, "").trimEnd();
   if (name === "?") return { kind: "shell", name: "help", rest: bareRest };
-  if (name.startsWith("\\") || bareMetaCommands.includes(name)) {
+  if (name.startsWith("\\") || metaCommandsWithoutBackslash.includes(name)) {
     return { kind: "shell", name, rest: bareRest };
   }
   if (name === "insert") return { kind: "points", rest };
@@ -110,7 +116,7 @@ function beginsRegex(line: string, at: number): boolean {
   return line[at + 1] !== "*" && /(?:[~(,.]|\b(?:from|select|by))\s*$/i.test(before);
 }
 
-export function endsQuery(line: string): boolean {
+export function isLastLineOfQuery(line: string): boolean {
   // Run these SHOW statements without a semicolon, which new users often omit. No clause can
   // follow.
   if (/^\s*show\s+(?:databases|users|queries)\s*$/i.test(line)) return true;

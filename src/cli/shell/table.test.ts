@@ -31,7 +31,7 @@ async function written(options: SessionOptions, isExpanded = false): Promise<str
   return machine.text.split("\n").slice(0, -1);
 }
 
-test("Table aligns columns and fits them to the terminal", async () => {
+test("TablePrinter aligns columns and fits them to the terminal", async () => {
   assert.deepEqual(await written({}), [
     "id         n  time                 text",
     String.raw`日本  12 418  2020-01-31 21:00:00  \x1b[2Jlong long long lo…`,
@@ -47,7 +47,7 @@ test("Table aligns columns and fits them to the terminal", async () => {
   ]);
 });
 
-test("Table prints untruncated values, UTC times and no formulas in machine-readable formats", async () => {
+test("TablePrinter prints untruncated values, UTC times and no formulas in machine-readable formats", async () => {
   const [first, second] = await written({ output: "raw" });
   assert.equal(first, `日本\t12418\t2020-01-31T12:00:00.000Z\t\\x1b[2J${"long ".repeat(9)}`);
   assert.equal(second, `'=1\t-1\t\ta,"b"\\nc`);

@@ -40,7 +40,7 @@ export interface Column<Row> {
 /** No column is truncated to less than this width. */
 const CUT_WIDTH_MIN = 20;
 
-export class Table<Row> {
+export class TablePrinter<Row> {
   readonly #view: OutputContext;
   readonly #columns: readonly Column<Row>[];
   readonly #jsonOf: (row: Row) => unknown;
@@ -162,12 +162,12 @@ export function cellText(cell: Cell, quoted: (text: string) => string): string {
  * Narrows the widest columns until a line fits the terminal. If that is not enough, the line wraps.
  */
 function fitWidths(widths: readonly number[], columns: number): readonly number[] {
-  const room = columns - 2 * (widths.length - 1);
+  const availableWidth = columns - 2 * (widths.length - 1);
   const sumWith = (most: number): number => {
     return widths.reduce((sum, width) => sum + Math.min(width, most), 0);
   };
-  if (sumWith(Infinity) <= room) return widths;
-  let most = room;
-  while (most > CUT_WIDTH_MIN && sumWith(most) > room) most--;
+  if (sumWith(Infinity) <= availableWidth) return widths;
+  let most = availableWidth;
+  while (most > CUT_WIDTH_MIN && sumWith(most) > availableWidth) most--;
   return widths.map((width) => Math.min(width, Math.max(most, CUT_WIDTH_MIN)));
 }

@@ -62,8 +62,8 @@ function endOfToken(line: string, from: number): number {
     if (char !== '"' && char !== "'") continue;
     const end = endOfQuote(line, at);
     if (end >= line.length || blanks.includes(line.charAt(end))) return end;
-    const place = formatLineAndColumn(line, end - 1);
-    throw usageError(`The closing quote in ${place} must be followed by a blank`);
+    const location = formatLineAndColumn(line, end - 1);
+    throw usageError(`The closing quote in ${location} must be followed by a blank`);
   }
   return line.length;
 }

@@ -27,7 +27,7 @@ export async function pollUntilComplete<Answer>(
   }
 }
 
-export function countingProgressText({
+export function stillCountingMessage({
   complete,
 }: {
   readonly complete: boolean;
@@ -62,15 +62,15 @@ export async function withReconnect(
       if (!link.hasBegun || !isServerUnavailable(error) || signal.aborted) throw error;
       if (link.lostAt === undefined) screen.note(`${error.message}; trying again`);
       link.lostAt ??= performance.now();
-      const awayMs = performance.now() - link.lostAt;
-      if (awayMs > RECONNECT_MS_MAX) throw error;
-      await sleep(Math.min(POLL_MS + awayMs / 2, PAUSE_MS_MAX), undefined, { signal });
+      const disconnectedMs = performance.now() - link.lostAt;
+      if (disconnectedMs > RECONNECT_MS_MAX) throw error;
+      await sleep(Math.min(POLL_MS + disconnectedMs / 2, PAUSE_MS_MAX), undefined, { signal });
     }
   }
 }
 
 /** Waits for a command that runs indefinitely, and treats Ctrl-C as its normal end. */
-export async function untilInterrupted(
+export async function waitUntilDoneOrCtrlC(
   run: CommandContext,
   following: Promise<void>,
 ): Promise<void> {

@@ -7,7 +7,7 @@ import { DAY_MS } from "../../base/calendar.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { findTimeZone, localTimeToInstant, cityOfTimeZone } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
-import { suggestionSuffix, usageError } from "./failures.ts";
+import { didYouMeanSuffix, usageError } from "./failures.ts";
 
 export class ShellTimeZone {
   #name: string | undefined;
@@ -34,7 +34,7 @@ export class ShellTimeZone {
     if (/^(?:utc|gmt|z)$/i.test(given)) return new ShellTimeZone("UTC");
     // Abbreviations are rejected because they mislead: BST resolves to Bangladesh, not Britain.
     if (given.includes("/") && findTimeZone(given) !== undefined) return new ShellTimeZone(given);
-    const meant = suggestionSuffix(nearestName(cityOfTimeZone(given), zones.map(cityOfTimeZone)));
+    const meant = didYouMeanSuffix(nearestName(cityOfTimeZone(given), zones.map(cityOfTimeZone)));
     throw usageError(
       `Invalid zone ${text}: expected one such as Europe/Berlin, Tokyo or UTC${meant}`,
     );

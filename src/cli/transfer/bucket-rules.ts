@@ -3,28 +3,28 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { DocumentRules } from "./document-rules.ts";
+import type { DocumentConstraintChecker } from "./document-rules.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { parseStoredDocument } from "./stored-json.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { noteUncheckedRules } from "./unchecked-limits.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { reportRulesSkippedByDryRun } from "./unchecked-limits.ts";
 
 export function bucketApiPath(bucket: string): string {
   return `/api/v1/buckets/${encodeURIComponent(bucket)}`;
 }
 
 /** Returns the bucket's rules, or undefined if it does not exist or the user may not read it. */
-export async function fetchBucketRules(
+export async function fetchBucketConstraints(
   link: TransferHttpClient,
   { bucket, namespace }: { readonly bucket: string; readonly namespace?: string | undefined },
-  tally: TransferTally,
-): Promise<DocumentRules | undefined> {
+  tally: TransferProgressTracker,
+): Promise<DocumentConstraintChecker | undefined> {
   const path = bucketApiPath(bucket);
   const query = { namespace };
   const answer = await link.request(path, { query });
   const text = await answer.text();
   if (answer.status === 403) {
-    noteUncheckedRules(tally, ["existing _ids, unique indexes and validators (no access)"]);
+    reportRulesSkippedByDryRun(tally, ["existing _ids, unique indexes and validators (no access)"]);
   }
   if (answer.status === 403 || answer.status === 404) return undefined;
   if (!answer.ok) throw link.toError(answer.status, text);
@@ -44,9 +44,9 @@ export async function fetchBucketRules(
     }
   }
   // The module is imported lazily because it loads the query language, which only a dry run needs.
-  const { DocumentRules } = await import("./document-rules.ts");
-  const place = `${namespace ?? "global"}.${bucket}`;
-  return new DocumentRules({ place, options: parse(text), indexes, stored });
+  const { DocumentConstraintChecker: DocumentRules } = await import("./document-rules.ts");
+  const bucketLabel = `${namespace ?? "global"}.${bucket}`;
+  return new DocumentRules({ place: bucketLabel, options: parse(text), indexes, stored });
 }
 
 function withMongoNames(index: BsonDocument): BsonDocument {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readJobStates } from "./bullmq-job-state.ts";
+import { readBullmqJobRelatedData } from "./bullmq-job-state.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 
-test("readJobStates() reads all pages of the results and errors of children", async () => {
+test("readBullmqJobRelatedData() reads all pages of the results and errors of children", async () => {
   const pages: Readonly<Record<string, readonly [string, readonly string[]]>> = {
     "HSCAN p:processed 0": ["7", ["c:2", "[1]"]],
     "HSCAN p:processed 7": ["0", ["c:1", "", "c:2", "[1]"]],
@@ -18,6 +18,6 @@ test("readJobStates() reads all pages of the results and errors of children", as
   };
   const childrenValues = '{"c:1":null,"c:2":[1]}';
   const meta = { childrenValues, childrenFailures: '{"c:3":"no \\"x\\""}' };
-  const states = await readJobStates(link as PipelinedRespClient, ["p", "logged"]);
+  const states = await readBullmqJobRelatedData(link as PipelinedRespClient, ["p", "logged"]);
   assert.deepEqual(states, [{ hasLogs: false, meta }, { hasLogs: true }]);
 });

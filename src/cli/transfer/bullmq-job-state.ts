@@ -20,7 +20,7 @@ const lossTexts = {
 
 type Loss = keyof typeof lossTexts;
 
-export class BullmqLossCounter {
+export class UncopiedJobFeatureCounter {
   readonly #counts = new Map<string, number>();
 
   add(job: Readonly<Record<Loss, boolean>>): void {
@@ -38,7 +38,7 @@ export class BullmqLossCounter {
   }
 }
 
-export interface JobState {
+export interface BullmqJobRelatedData {
   /**
    * The results and errors of the job's children, as JSON objects keyed by each child's Redis key.
    */
@@ -49,10 +49,10 @@ export interface JobState {
 }
 
 /** Returns the state of each job. `jobs` are the Redis keys of the job hashes. */
-export async function readJobStates(
+export async function readBullmqJobRelatedData(
   from: PipelinedRespClient,
   jobs: readonly string[],
-): Promise<JobState[]> {
+): Promise<BullmqJobRelatedData[]> {
   const replies = await from.run(
     jobs.flatMap((key) => [
       ["EXISTS", `${key}:processed`, `${key}:failed`],
@@ -60,7 +60,7 @@ export async function readJobStates(
     ]),
   );
   for (const reply of replies) if (reply instanceof RespError) throw from.toError(reply);
-  const states: JobState[] = [];
+  const states: BullmqJobRelatedData[] = [];
   for (const [at, key] of jobs.entries()) {
     const children = replies[2 * at] === 0 ? {} : await childrenOf(from, key);
     states.push({ hasLogs: replies[2 * at + 1] !== 0, ...children });
@@ -71,7 +71,7 @@ export async function readJobStates(
 async function childrenOf(
   from: PipelinedRespClient,
   job: string,
-): Promise<Omit<JobState, "hasLogs">> {
+): Promise<Omit<BullmqJobRelatedData, "hasLogs">> {
   const meta: Record<string, string> = {};
   let bytes = 0;
   for (const [name, end] of [

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { checkCronRule, nextCronInstant } from "../../models/events/schedules/cron.ts";
-import { cronOfPattern } from "./bullmq-pattern.ts";
+import { bullmqPatternToCron } from "./bullmq-pattern.ts";
 
 const from = Date.UTC(2031, 0, 20);
 
@@ -40,10 +40,10 @@ function nextInBullmq(pattern: string, after: number): number | undefined {
   }
 }
 
-test("cronOfPattern() produces the same run times as BullMQ 6", () => {
+test("bullmqPatternToCron() produces the same run times as BullMQ 6", () => {
   const property = fc.property(fields, fc.nat(2), (words, omitted) => {
     const pattern = words.slice(omitted).join(" ");
-    const rule = { cron: cronOfPattern(pattern, false), timeZone: "UTC" };
+    const rule = { cron: bullmqPatternToCron(pattern, false), timeZone: "UTC" };
     for (const after of [from, from + 9 * 86_400_000 - 1_000]) {
       const expected = nextInBullmq(pattern, after);
       fc.pre(expected !== undefined);
@@ -54,11 +54,11 @@ test("cronOfPattern() produces the same run times as BullMQ 6", () => {
   fc.assert(property, { seed: testSeed, numRuns: rounds(60, 5_000) });
 });
 
-test("cronOfPattern() gives a rule or INVALID_ARGUMENT for any text", () => {
+test("bullmqPatternToCron() gives a rule or INVALID_ARGUMENT for any text", () => {
   const word = fc.string({ unit: fc.constantFrom(..."0137*?/-,#LH@", "mon", "99999999999") });
   const property = fc.property(fc.array(word, { maxLength: 7 }), fc.boolean(), (words, isOld) => {
     try {
-      checkCronRule({ cron: cronOfPattern(words.join(" "), isOld), timeZone: "UTC" });
+      checkCronRule({ cron: bullmqPatternToCron(words.join(" "), isOld), timeZone: "UTC" });
     } catch (error) {
       assert.ok(isCronosError(error, "INVALID_ARGUMENT"), String(error));
     }

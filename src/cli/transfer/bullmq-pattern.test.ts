@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cronOfPattern } from "./bullmq-pattern.ts";
+import { bullmqPatternToCron } from "./bullmq-pattern.ts";
 
-test("cronOfPattern() combines days and weekdays as each version of BullMQ does", () => {
+test("bullmqPatternToCron() combines days and weekdays as each version of BullMQ does", () => {
   const cases = [
     // Each case lists the pattern, the result before BullMQ 6, and the result since BullMQ 6.
     ["0 0/5 * * * ?", "0 0-59/5 * * * *", "0 0-59/5 * * * *"],
@@ -13,8 +13,11 @@ test("cronOfPattern() combines days and weekdays as each version of BullMQ does"
     ["0 9 3,10 * 1#2", "0 9 10 * 1#2", "0 9 3,10 * 1#2"],
   ] as const;
   for (const [pattern, before, since] of cases) {
-    assert.equal(cronOfPattern(pattern, true), before);
-    assert.equal(cronOfPattern(pattern, false), since);
+    assert.equal(bullmqPatternToCron(pattern, true), before);
+    assert.equal(bullmqPatternToCron(pattern, false), since);
   }
-  assert.throws(() => cronOfPattern("0 9 2-31 * 4", true), /follow another rule in each month/);
+  assert.throws(
+    () => bullmqPatternToCron("0 9 2-31 * 4", true),
+    /follow another rule in each month/,
+  );
 });

@@ -45,7 +45,7 @@ interface Range {
  * Converts a pattern. Unrecognized parts are left unchanged for checkCronRule() to report. Throws
  * INVALID_ARGUMENT if no cron expression has the same run times.
  */
-export function cronOfPattern(pattern: string, isBefore6: boolean): string {
+export function bullmqPatternToCron(pattern: string, isBefore6: boolean): string {
   if (pattern.startsWith("@")) return nicknames.get(pattern) ?? pattern;
   const given = pattern.trim().split(/\s+/);
   if (given.length > bounds.length) return pattern;

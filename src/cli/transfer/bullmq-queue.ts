@@ -4,7 +4,7 @@
  * priority. A scheduler is added with the job for its next run, and the worker that takes that job
  * schedules the following run. The `marker` key wakes the workers.
  */
-import { DELAYED_SCORES_PER_MS } from "./import-bullmq.ts";
+import { BULLMQ_DELAY_SCORE_MULTIPLIER } from "./import-bullmq.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
@@ -17,13 +17,13 @@ import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.t
  */
 const addScript = `
 if redis.call("EXISTS", KEYS[5] or KEYS[1]) == 1 then return 0 end
-local low = ARGV[2] * ${DELAYED_SCORES_PER_MS}
-local high = low + ${DELAYED_SCORES_PER_MS - 1}
+local low = ARGV[2] * ${BULLMQ_DELAY_SCORE_MULTIPLIER}
+local high = low + ${BULLMQ_DELAY_SCORE_MULTIPLIER - 1}
 local last = redis.call("ZREVRANGEBYSCORE", KEYS[2], high, low, "WITHSCORES", "LIMIT", 0, 1)[2]
 redis.call("HSET", KEYS[1], unpack(cjson.decode(ARGV[3])))
 redis.call("ZADD", KEYS[2], last and math.min(last + 1, high) or low, ARGV[1])
 local first = redis.call("ZRANGE", KEYS[2], 0, 0, "WITHSCORES")[2]
-redis.call("ZADD", KEYS[3], math.floor(first / ${DELAYED_SCORES_PER_MS}), "1")
+redis.call("ZADD", KEYS[3], math.floor(first / ${BULLMQ_DELAY_SCORE_MULTIPLIER}), "1")
 redis.call("HSETNX", KEYS[4], "opts.maxLenEvents", 10000)
 if KEYS[5] then
   redis.call("HSET", KEYS[5], unpack(cjson.decode(ARGV[5])))

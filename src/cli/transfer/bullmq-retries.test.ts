@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { JobRetryTally } from "./bullmq-retries.ts";
+import { JobRetryOptionsCounter } from "./bullmq-retries.ts";
 
-test("JobRetryTally chooses the most common options, and counts the jobs that differ", () => {
-  const retries = new JobRetryTally();
+test("JobRetryOptionsCounter chooses the most common options, and counts the jobs that differ", () => {
+  const retries = new JobRetryOptionsCounter();
   const usual = { attempts: 3, backoff: { type: "exponential", delay: 1000 } };
   const others = [{ attempts: 3, backoff: 1000 }, {}, { attempts: 3, backoff: 3_600_000 }];
   for (const options of [usual, usual, ...others]) retries.add(options);

@@ -10,7 +10,7 @@ import { pluralize } from "./pluralize.ts";
 const ATTEMPTS_MAX = 1_000_000;
 const BACKOFF_MS_MAX = 2 ** 40;
 
-export class JobRetryTally {
+export class JobRetryOptionsCounter {
   /** The number of jobs for each value of `attempts`. */
   readonly #attempts = new Map<number, number>();
   readonly #delays = new Map<number, number>();

@@ -5,13 +5,13 @@
  */
 import { createHash } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
-import { keyU48Max } from "../../base/key.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { checkCronRule, nextCronInstant } from "../../models/events/schedules/cron.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
 import { parseIntervalRule } from "../../models/events/schedules/interval-rule.ts";
 import { SCHEDULE_NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
-import { cronOfPattern } from "./bullmq-pattern.ts";
+import { bullmqPatternToCron } from "./bullmq-pattern.ts";
 import { pluralize } from "./pluralize.ts";
 
 /** The maximum number of runs that are computed to convert a pattern's run limit to an end time. */
@@ -54,7 +54,7 @@ export function repeatOffsetMs(own: RedisHashFields, job: RedisHashFields | unde
   return hasPattern || own.has("ic") ? 0 : Number(get("offset") ?? 0);
 }
 
-export function scheduleName(key: string): string {
+export function scheduleNameFromRepeatKey(key: string): string {
   if (key.length <= SCHEDULE_NAME_CHARACTERS_MAX) return key;
   return `${key.slice(0, 60)}-${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
 }
@@ -86,7 +86,9 @@ function checkedRule(repeater: BullmqRepeatable): ReturnType<typeof repeatableTo
     return `its interval is ${every} ms, and those of schedules are whole seconds`;
   }
   const cron =
-    pattern === undefined ? `@every ${every / 1000}s` : cronOfPattern(pattern, repeater.isBefore6);
+    pattern === undefined
+      ? `@every ${every / 1000}s`
+      : bullmqPatternToCron(pattern, repeater.isBefore6);
   // Use UTC for fixed intervals, and for the `utc` option that BullMQ supports before version 6.
   const tz = pattern === undefined || (repeater.isBefore6 && repeat["utc"]) ? "UTC" : get("tz");
   const zone = tz ?? repeater.timeZone;
@@ -119,7 +121,7 @@ function checkedRule(repeater: BullmqRepeatable): ReturnType<typeof repeatableTo
     (tz === undefined ? `, without tz: runs in ${timeZone} (--time-zone)` : "") +
     (isOff ? `, its next run in BullMQ (${new Date(next).toISOString()}) does not fit` : "") +
     (left === Infinity ? "" : `, its limit of ${limit} is an end time now`);
-  return { rule: { ...open, endAt: endAt > keyU48Max ? undefined : endAt }, note };
+  return { rule: { ...open, endAt: endAt > KEY_U48_MAX ? undefined : endAt }, note };
 }
 
 /**

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { freePort } from "../../../test/support/real-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
-import { BullmqTarget } from "./bullmq-target.ts";
+import { BullmqImportWriter } from "./bullmq-target.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 
 function publish(given: TransferFlags, payloads: readonly string[]): Promise<string> {
   return runAndSummarize(async (tally) => {
-    const target = new BullmqTarget(given, tally);
+    const target = new BullmqImportWriter(given, tally);
     await target.openTopic("mails", { maxAttempts: 1 });
     await target.publish(
       "mails",
@@ -17,7 +17,7 @@ function publish(given: TransferFlags, payloads: readonly string[]): Promise<str
   });
 }
 
-test("BullmqTarget predicts which jobs are written, skipped and refused", async (t) => {
+test("BullmqImportWriter predicts which jobs are written, skipped and refused", async (t) => {
   const { http: server } = await startInProcessServer(t);
   for (const dryRun of [true, false]) {
     assert.equal(await publish({ server, dryRun }, ["1", "2"]), "2 items written\n");
@@ -28,7 +28,7 @@ test("BullmqTarget predicts which jobs are written, skipped and refused", async 
   }
 });
 
-test("BullmqTarget needs no server for a dry run, and says so", async () => {
+test("BullmqImportWriter needs no server for a dry run, and says so", async () => {
   const server = `http://127.0.0.1:${await freePort()}`;
   const summary = await publish({ server, dryRun: true }, ["1"]);
   assert.match(summary, /assumes an empty server\n1 item written/);

@@ -7,7 +7,7 @@ import type { CronRule } from "../../models/events/schedules/cron.ts";
 import { extractErrorMessage } from "../http-client-response.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const LOOKUPS_MAX = 16;
 const json = { "content-type": "application/json" };
@@ -17,7 +17,7 @@ export interface TopicRetrySettings {
   readonly retryBackoffMs?: number | undefined;
 }
 
-export interface JobEvent {
+export interface ImportedJobEvent {
   readonly id: string;
   readonly payload: string;
   readonly at?: number | undefined;
@@ -36,13 +36,13 @@ interface Schedules {
   readonly schedules: readonly StoredSchedule[];
 }
 
-export class BullmqTarget {
+export class BullmqImportWriter {
   readonly #link: TransferHttpClient;
   readonly #isDryRun: boolean;
-  readonly #tally: TransferTally;
+  readonly #tally: TransferProgressTracker;
   readonly #oldTopics = new Set<string>();
 
-  constructor(given: TransferFlags, tally: TransferTally) {
+  constructor(given: TransferFlags, tally: TransferProgressTracker) {
     this.#link = new TransferHttpClient(given);
     this.#isDryRun = given.dryRun === true;
     this.#tally = tally;
@@ -65,7 +65,7 @@ export class BullmqTarget {
     if (!this.#isDryRun) await this.#link.text(pathOf(topic, "pause"), { body: Buffer.alloc(0) });
   }
 
-  async publish(topic: string, all: readonly JobEvent[]): Promise<void> {
+  async publish(topic: string, all: readonly ImportedJobEvent[]): Promise<void> {
     const tally = this.#tally;
     const events = this.#oldTopics.has(topic) ? await this.#missing(topic, all) : all;
     if (this.#isDryRun || events.length === 0) return tally.wrote(events.length);
@@ -100,12 +100,12 @@ export class BullmqTarget {
    * Returns the events that are not stored yet. Every queue numbers its jobs from 1, so a stored
    * event with the same id may be a different job.
    */
-  async #missing(topic: string, events: readonly JobEvent[]): Promise<JobEvent[]> {
-    const missing: JobEvent[] = [];
+  async #missing(topic: string, events: readonly ImportedJobEvent[]): Promise<ImportedJobEvent[]> {
+    const missing: ImportedJobEvent[] = [];
     for (let start = 0; start < events.length; start += LOOKUPS_MAX) {
       const some = events.slice(start, start + LOOKUPS_MAX);
       const paths = some.map(({ id }) => pathOf(topic, "events", id));
-      const stored = await Promise.all(paths.map((path) => this.#find<JobEvent>(path)));
+      const stored = await Promise.all(paths.map((path) => this.#find<ImportedJobEvent>(path)));
       for (const [at, event] of some.entries()) {
         if (stored[at] === undefined) missing.push(event);
         else if (isSameJob(stored[at], event, topic)) this.#tally.skipped++;
@@ -138,7 +138,7 @@ export class BullmqTarget {
  * Compares a stored event with a job. A waiting job has no due time to compare, and a missing name
  * defaults to the topic, as in an export.
  */
-function isSameJob(stored: JobEvent, job: JobEvent, topic: string): boolean {
+function isSameJob(stored: ImportedJobEvent, job: ImportedJobEvent, topic: string): boolean {
   const hasSameName = (stored.meta?.["name"] ?? topic) === (job.meta?.["name"] ?? topic);
   return hasSameName && stored.payload === job.payload && stored.at === (job.at ?? stored.at);
 }

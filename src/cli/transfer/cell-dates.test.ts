@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readDate } from "./cell-dates.ts";
-import type { DayOrder } from "./cell-dates.ts";
+import { parseCellDate } from "./cell-dates.ts";
+import type { DayMonthOrder } from "./cell-dates.ts";
 
-function dateIn(text: string, dates?: DayOrder) {
-  const found = readDate(text, { dates });
+function dateIn(text: string, dates?: DayMonthOrder) {
+  const found = parseCellDate(text, { dates });
   return typeof found === "object" ? { ms: found.ms, ns: found.ns } : found;
 }
 
@@ -34,14 +34,14 @@ const cases: readonly (readonly [string, string | undefined])[] = [
 ];
 
 for (const [text, expected] of cases) {
-  test(`readDate() of ${text} is ${expected}`, () => {
+  test(`parseCellDate() of ${text} is ${expected}`, () => {
     const found = dateIn(text);
     const shown = typeof found === "object" ? new Date(found.ms).toISOString() : found;
     assert.equal(shown, expected);
   });
 }
 
-test("readDate() uses the given day and month order, and keeps nanoseconds", () => {
+test("parseCellDate() uses the given day and month order, and keeps nanoseconds", () => {
   assert.deepEqual(dateIn("01/02/2024", "dmy"), { ms: Date.UTC(2024, 1, 1), ns: 0 });
   assert.deepEqual(dateIn("01/02/2024", "mdy"), { ms: Date.UTC(2024, 0, 2), ns: 0 });
   assert.deepEqual(dateIn("1970-01-01T00:00:00.123456789Z"), { ms: 123, ns: 456_789 });

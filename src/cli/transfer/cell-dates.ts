@@ -9,9 +9,9 @@ import { DAY_MS, daysInMonth, dateToEpochDays } from "../../base/calendar.ts";
 import { localTimeToInstant } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate } from "../../bson/types.ts";
-import type { ConversionKind } from "./conversions.ts";
+import type { CellConversionKind } from "./conversions.ts";
 
-export type DayOrder = "dmy" | "mdy";
+export type DayMonthOrder = "dmy" | "mdy";
 
 export interface Instant {
   /** The Unix time in milliseconds. */
@@ -31,7 +31,7 @@ export class NanosecondDate extends BsonDate {
 }
 
 export interface DateParseOptions {
-  readonly dates?: DayOrder | undefined;
+  readonly dates?: DayMonthOrder | undefined;
   /** Whether the day and month order in `dates` was guessed from dates in another format. */
   readonly isOrderAssumed?: boolean | undefined;
   /** The time zone for dates that do not specify one. Default: UTC. */
@@ -40,7 +40,7 @@ export interface DateParseOptions {
 
 export interface CellDate extends Instant {
   /** The guesses and conversions that parsing needed, for the import's summary. */
-  readonly conversions: readonly ConversionKind[];
+  readonly conversions: readonly CellConversionKind[];
   /** Whether the text names its zone. */
   readonly hasZone: boolean;
 }
@@ -65,7 +65,7 @@ const PIVOT = 70;
  * Parses a date. Returns "order" if day and month are ambiguous, or undefined if the text is not a
  * date.
  */
-export function readDate(
+export function parseCellDate(
   text: string,
   form: DateParseOptions = {},
 ): CellDate | "order" | undefined {
@@ -122,7 +122,7 @@ export function parseCompactDate(text: string, timeZone?: TimeZone): CellDate | 
 /** Parses text such as 10:30 or 1:05 PM to the time since midnight. 24:00 is the end of the day. */
 export function parseTimeOfDay(text: string): CellDate | undefined {
   const isEnd = /^24:00(?::00(?:[.,]0+)?)?(?![\d:.,])/.test(text);
-  const found = readDate(isEnd ? `1970-01-02 00${text.slice(2)}` : `1970-01-01 ${text}`);
+  const found = parseCellDate(isEnd ? `1970-01-02 00${text.slice(2)}` : `1970-01-01 ${text}`);
   return found === "order" ? undefined : found;
 }
 
@@ -130,7 +130,7 @@ export function parseTimeOfDay(text: string): CellDate | undefined {
  * Returns the day and month order that a date such as 31/01/2024 implies, or undefined if it is
  * ambiguous or has another format.
  */
-export function inferDayOrder(text: string): DayOrder | undefined {
+export function inferDayMonthOrder(text: string): DayMonthOrder | undefined {
   const found = yearLast.exec(text);
   return found === null ? undefined : orderOf(found[1], found[3]);
 }
@@ -140,7 +140,7 @@ export function dateSeparatorOf(text: string): string | undefined {
   return yearLast.exec(text)?.[2];
 }
 
-function orderOf(first: string | undefined, second: string | undefined): DayOrder | undefined {
+function orderOf(first: string | undefined, second: string | undefined): DayMonthOrder | undefined {
   if (Number(first) > 12) return "dmy";
   return Number(second) > 12 ? "mdy" : undefined;
 }
@@ -165,16 +165,22 @@ function instant(
   if (hour > 23 || Number(minutes) > 59 || Number(seconds) > 59) return undefined;
   if (month < 1 || month > 12 || day < 1 || day > daysInMonth(year, month)) return undefined;
   const nanos = Number(fraction.padEnd(9, "0"));
-  const ofDay = ((hour * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000;
-  const wall = dateToEpochDays({ year, month, day }) * DAY_MS + ofDay + Math.floor(nanos / 1e6);
+  const timeOfDayMs = ((hour * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000;
+  const wall =
+    dateToEpochDays({ year, month, day }) * DAY_MS + timeOfDayMs + Math.floor(nanos / 1e6);
   const ns = nanos % 1e6;
   if (offset === undefined) {
     if (timeZone !== undefined) return wallTimeToInstant({ ms: wall, ns }, timeZone);
     return { ms: wall, ns, conversions: hours === undefined ? [] : ["noZone"], hasZone: false };
   }
-  const ahead = /^[+-]/.test(offset) ? parseUtcOffsetMs(offset) : 0;
-  if (ahead === undefined) return undefined;
-  return { ms: wall - ahead, ns, conversions: ahead === 0 ? [] : ["offset"], hasZone: true };
+  const utcOffsetMs = /^[+-]/.test(offset) ? parseUtcOffsetMs(offset) : 0;
+  if (utcOffsetMs === undefined) return undefined;
+  return {
+    ms: wall - utcOffsetMs,
+    ns,
+    conversions: utcOffsetMs === 0 ? [] : ["offset"],
+    hasZone: true,
+  };
 }
 
 /** Parses a UTC offset such as +01, +0130 or -01:30. Returns undefined if it is invalid. */

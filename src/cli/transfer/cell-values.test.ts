@@ -3,8 +3,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { Double } from "../../bson/types.ts";
-import { addTextApostrophe, needsTextApostrophe, removeTextApostrophe } from "./text-apostrophe.ts";
-import { readCell } from "./cell-values.ts";
+import {
+  escapeSpreadsheetText,
+  needsSpreadsheetEscape,
+  unescapeSpreadsheetText,
+} from "./text-apostrophe.ts";
+import { parseCellValue } from "./cell-values.ts";
 
 const numbers = [
   ["12.50", ".", 12.5],
@@ -24,21 +28,21 @@ const numbers = [
   ["12345678901234567890.12", ".", parseDecimal("12345678901234567890.12")],
 ] as const;
 
-test("readCell() reads numbers as they are written in many countries", () => {
+test("parseCellValue() reads numbers as they are written in many countries", () => {
   for (const [text, decimal, value] of numbers) {
-    assert.deepEqual(readCell(text, { decimal }), { value }, text);
+    assert.deepEqual(parseCellValue(text, { decimal }), { value }, text);
   }
 });
 
-test("readCell() does not guess the meaning of ambiguous cells", () => {
+test("parseCellValue() does not guess the meaning of ambiguous cells", () => {
   for (const text of ["1.234", "1,234", "1/2/2024"]) {
-    assert.equal(Reflect.get(readCell(text) ?? {}, "kind"), "unclear", text);
+    assert.equal(Reflect.get(parseCellValue(text) ?? {}, "kind"), "unclear", text);
   }
 });
 
-test("readCell() leaves codes, versions and words as they are", () => {
+test("parseCellValue() leaves codes, versions and words as they are", () => {
   for (const text of ["00123", "12345678901234567890", "1.2.3", "12,5,7", "Ann", "12 EUR"]) {
-    assert.equal(readCell(text), undefined, text);
+    assert.equal(parseCellValue(text), undefined, text);
   }
 });
 
@@ -65,11 +69,11 @@ test("no exported string runs as a formula or is imported as another type", () =
     fc.array(fc.constantFrom(...parts)).map((each) => each.join("")),
   );
   const isSame = (text: string): boolean => {
-    const cell = addTextApostrophe(text);
+    const cell = escapeSpreadsheetText(text);
     assert.doesNotMatch(cell, /^[=+\-@\t\r\n\uff1d]/);
-    if (cell === text) assert.equal(readCell(cell), undefined);
-    return (removeTextApostrophe(cell) ?? cell) === text;
+    if (cell === text) assert.equal(parseCellValue(cell), undefined);
+    return (unescapeSpreadsheetText(cell) ?? cell) === text;
   };
   fc.assert(fc.property(texts, isSame), { numRuns: 2000 });
-  assert.deepEqual(["'tis", "x-y", "=1"].map(needsTextApostrophe), [false, false, true]);
+  assert.deepEqual(["'tis", "x-y", "=1"].map(needsSpreadsheetEscape), [false, false, true]);
 });

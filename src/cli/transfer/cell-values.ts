@@ -6,7 +6,7 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { NanosecondDate, readDate } from "./cell-dates.ts";
+import { NanosecondDate, parseCellDate } from "./cell-dates.ts";
 import type { DateParseOptions } from "./cell-dates.ts";
 import { cellNumberToBson, parseCellNumber } from "./cell-numbers.ts";
 
@@ -39,22 +39,22 @@ export const ambiguousNumberPattern = /^[-−]?[1-9]\d{0,2}[.,]\d{3}$/;
  */
 export const NULL_CELL = "\\N";
 
-export function readCell(text: string, form: CellParseOptions = {}): ParsedCell {
-  const literal = readLiteral(text);
+export function parseCellValue(text: string, form: CellParseOptions = {}): ParsedCell {
+  const literal = parseLocaleNeutralCell(text);
   if (literal !== undefined) return literal;
   if (form.decimal === undefined && ambiguousNumberPattern.test(text)) {
     return { kind: "unclear", hint: "say --decimal . or --decimal ," };
   }
   const number = parseCellNumber(text, form.decimal ?? ".");
   if (number !== undefined) return { value: cellNumberToBson(number) };
-  const date = readDate(text, form);
+  const date = parseCellDate(text, form);
   if (date === undefined) return undefined;
   if (date !== "order") return { value: new NanosecondDate(date) };
   return { kind: "unclear", hint: "say --dates dmy or mdy" };
 }
 
 /** Parses values that do not depend on the locale, such as JSON, ObjectIds, booleans and null. */
-export function readLiteral(text: string): ParsedCell {
+export function parseLocaleNeutralCell(text: string): ParsedCell {
   const first = text.charCodeAt(0);
   if (first === 0x7b || first === 0x5b || first === 0x22) return jsonIn(text);
   // Check for ObjectIds before numbers, because some consist only of digits and an "e".

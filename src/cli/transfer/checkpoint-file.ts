@@ -16,14 +16,14 @@ import {
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { urlWithoutCredentials } from "../http-target.ts";
-import type { Checkpoint } from "./checkpoint.ts";
+import type { ImportCheckpoint } from "./checkpoint.ts";
 import { serverUrl } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
 
 /** The interval between saves, which bounds the work to repeat if the process is killed. */
 const SAVE_MS = 1_000;
 /** The checkpoint entry that records that some item was rejected. */
-const REFUSED_PART = "has refusals";
+const REJECTED_ENTRY_KEY = "has refusals";
 
 /** The flags that are excluded from the hash, because they may differ when an import is resumed. */
 const otherFlags: ReadonlySet<string> = new Set([
@@ -34,7 +34,7 @@ const otherFlags: ReadonlySet<string> = new Set([
   "resume",
 ]);
 
-export interface ImportRun {
+export interface ImportInvocation {
   readonly format: string;
   /** A file, a folder or a URL. */
   readonly source: string;
@@ -47,7 +47,7 @@ export interface CheckpointDependencies {
   readonly now: () => number;
 }
 
-export class CheckpointFile implements Checkpoint {
+export class CheckpointFile implements ImportCheckpoint {
   /** True if an interrupted run left a checkpoint. */
   readonly wasFound: boolean;
   /**
@@ -62,7 +62,7 @@ export class CheckpointFile implements Checkpoint {
   #savedAt: number;
 
   /** An existing checkpoint is used only with `--resume`. */
-  constructor(run: ImportRun, { directory, now }: CheckpointDependencies) {
+  constructor(run: ImportInvocation, { directory, now }: CheckpointDependencies) {
     this.#path = join(directory, `${digestOf(run)}.json`);
     this.#now = now;
     this.#savedAt = now();
@@ -74,7 +74,7 @@ export class CheckpointFile implements Checkpoint {
 
   /** True if the interrupted run rejected any item. */
   get hadRefusals(): boolean {
-    return this.#before.has(REFUSED_PART);
+    return this.#before.has(REJECTED_ENTRY_KEY);
   }
 
   markOf(part: string): string | undefined {
@@ -93,7 +93,7 @@ export class CheckpointFile implements Checkpoint {
   save(): boolean {
     this.#savedAt = this.#now();
     if (this.#marks.size === 0) return false;
-    if (this.hasRefused()) this.#marks.set(REFUSED_PART, "true");
+    if (this.hasRefused()) this.#marks.set(REJECTED_ENTRY_KEY, "true");
     try {
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
       writeFileSync(`${this.#path}.part`, JSON.stringify([...this.#marks]), { mode: 0o600 });
@@ -130,7 +130,7 @@ function readMarks(path: string): ReadonlyMap<string, string> {
   }
 }
 
-function digestOf({ format, source, given }: ImportRun): string {
+function digestOf({ format, source, given }: ImportInvocation): string {
   const flags = Object.entries(given).filter(([name]) => !otherFlags.has(name));
   const from = source.includes("://") ? urlWithoutCredentials(source) : statesOf(resolve(source));
   const all = [format, from, urlWithoutCredentials(serverUrl(given)), flags.sort()];

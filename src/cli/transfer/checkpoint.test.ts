@@ -14,7 +14,7 @@ import { importRows } from "./import-rows.ts";
 import { openCronosRespClient } from "./redis-links.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 function fileOf(t: TestContext, count: number, lineOf: (at: number) => string): string {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-resume-"));
@@ -37,7 +37,7 @@ test("resumed rows get the same ids as in an uninterrupted import", async (t) =>
   const { http: server } = await startInProcessServer(t);
   const file = fileOf(t, 1_200, (at) => `{"n": ${at}}`);
   const given = { server, bucket: "b" };
-  const run = (tally: TransferTally) => importRows("ndjson", { file, given }, tally);
+  const run = (tally: TransferProgressTracker) => importRows("ndjson", { file, given }, tally);
   assert.deepEqual(await interruptAndResume(run), [1_000, 201]);
   assert.match(await runAndSummarize(run), /^0 items written, 1200 skipped/);
 });
@@ -60,7 +60,8 @@ test("a line protocol import can be resumed, from a file and from a server", asy
   const [first, rest] = await interruptAndResume((tally) => importInflux(file, given, tally));
   assert.deepEqual([first + rest, await countOf(source.http)], [500, 500]);
   assert.ok(rest > 0 && rest < 100, String(rest));
-  const copy = (tally: TransferTally) => importInflux(source.http, { server: target.http }, tally);
+  const copy = (tally: TransferProgressTracker) =>
+    importInflux(source.http, { server: target.http }, tally);
   const [, again] = await interruptAndResume(copy);
   assert.deepEqual([again, await countOf(target.http)], [500 - 17 * 24, 500]);
 });
@@ -73,7 +74,7 @@ test("a key import can be resumed, from a dump and from a server", async (t) => 
   const dump = fileOf(t, 0, String);
   await runAndSummarize((tally) => exportRedis(dump, { resp }, tally));
   for (const [namespace, source] of Object.entries({ dump, server: `redis://${resp}` })) {
-    const run = (tally: TransferTally) => importRedis(source, { resp, namespace }, tally);
+    const run = (tally: TransferProgressTracker) => importRedis(source, { resp, namespace }, tally);
     const [, rest] = await interruptAndResume(run, 2);
     assert.ok(rest >= 200 && rest <= 700, `${namespace}: ${rest}`);
     await link.request(["NAMESPACE", "USE", namespace]);

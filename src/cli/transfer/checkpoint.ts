@@ -7,9 +7,9 @@
  */
 
 /** The checkpoint position of a file or collection that has been imported completely. */
-export const CHECKPOINT_END = "end";
+export const CHECKPOINT_COMPLETED_MARK = "end";
 
-export interface Checkpoint {
+export interface ImportCheckpoint {
   /**
    * Returns the position that the interrupted run reached in `part`, or undefined if there is none.
    */
@@ -18,18 +18,18 @@ export interface Checkpoint {
 }
 
 /** A checkpoint that records nothing, used for exports, dry runs and standard input. */
-export const noCheckpoint: Checkpoint = { markOf: () => undefined, reach: () => {} };
+export const noCheckpoint: ImportCheckpoint = { markOf: () => undefined, reach: () => {} };
 
 /**
  * Tracks a source whose items always come in the same order, using the item count as its position.
  */
-export class CountingCheckpoint {
-  readonly #checkpoint: Checkpoint;
+export class ItemCountCheckpoint {
+  readonly #checkpoint: ImportCheckpoint;
   readonly #part: string;
   readonly #stored: number;
   #count = 0;
 
-  constructor(checkpoint: Checkpoint, part: string) {
+  constructor(checkpoint: ImportCheckpoint, part: string) {
     this.#checkpoint = checkpoint;
     this.#part = part;
     this.#stored = Number(checkpoint.markOf(part) ?? 0);

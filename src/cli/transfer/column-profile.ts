@@ -4,8 +4,8 @@
  */
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { dateSeparatorOf, inferDayOrder, readDate } from "./cell-dates.ts";
-import type { DayOrder } from "./cell-dates.ts";
+import { dateSeparatorOf, inferDayMonthOrder, parseCellDate } from "./cell-dates.ts";
+import type { DayMonthOrder } from "./cell-dates.ts";
 import {
   fitsDecimal,
   fitsFloat,
@@ -16,8 +16,8 @@ import {
   parseCellNumber,
 } from "./cell-numbers.ts";
 import type { ParsedCellNumber } from "./cell-numbers.ts";
-import { ambiguousNumberPattern, readLiteral } from "./cell-values.ts";
-import { isExactJson } from "./json-losses.ts";
+import { ambiguousNumberPattern, parseLocaleNeutralCell } from "./cell-values.ts";
+import { parsesJsonLosslessly } from "./json-losses.ts";
 
 export interface ExampleCell {
   readonly cell: string;
@@ -25,7 +25,7 @@ export interface ExampleCell {
 }
 
 /** A property of a cell that affects the choice of its column's type. */
-export type CellTrait =
+export type CellTypeEvidence =
   // Kinds of values
   | "text"
   | "number"
@@ -44,14 +44,14 @@ export type CellTrait =
   | "negative"
   | "address"
   // Properties of dates
-  | DayOrder
+  | DayMonthOrder
   | "ambiguousDate"
   | "century"
   | "nanoseconds"
   | "version";
 
 /** A property of a number when it is parsed with a particular decimal mark. */
-export type NumberTrait =
+export type NumberFormatTrait =
   | "misfit"
   | "fraction"
   | "exponent"
@@ -66,7 +66,7 @@ export type NumberTrait =
   | "beyondDecimal";
 
 /** The first cell with each trait. */
-export type ExamplesByTrait<Name extends string> = Partial<Record<Name, ExampleCell>>;
+export type ExampleCellsByKind<Name extends string> = Partial<Record<Name, ExampleCell>>;
 
 /** Profiling stops once a column has this many more text cells than typed values. */
 const TEXTS_DECISIVE = 1000;
@@ -76,8 +76,8 @@ const address = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d)(?:\.|$)){4}$/;
 const version = /^(?:\d{4}\.(?:\d\.\d\d?|\d\d\.\d)|(?!19|20)\d{4}[-/](?:\d\D\d\d?|\d\d\D\d))$/;
 
 export class ColumnProfile {
-  readonly traits: ExamplesByTrait<CellTrait> = {};
-  readonly numbers: Readonly<Record<"." | ",", ExamplesByTrait<NumberTrait>>> = {
+  readonly traits: ExampleCellsByKind<CellTypeEvidence> = {};
+  readonly numbers: Readonly<Record<"." | ",", ExampleCellsByKind<NumberFormatTrait>>> = {
     ".": {},
     ",": {},
   };
@@ -87,7 +87,7 @@ export class ColumnProfile {
   /** The number of text cells that are integers which fit only an unsigned 64-bit field. */
   unsigned = 0;
   values = 0;
-  readonly #places = { ".": 0, ",": 0 };
+  readonly #decimalPlaces = { ".": 0, ",": 0 };
 
   /** Adds a cell, which must not be empty. */
   add(cell: string, line: number, isQuoted = false): void {
@@ -99,14 +99,14 @@ export class ColumnProfile {
     else if (kind !== "marker" && kind !== "null") this.values++;
   }
 
-  #kindOf(example: ExampleCell, isQuoted: boolean): CellTrait {
+  #kindOf(example: ExampleCell, isQuoted: boolean): CellTypeEvidence {
     const { cell } = example;
     if (shortIntegerPattern.test(cell)) {
       if (cell.length <= 3) this.numbers[","].short ??= example;
       if (cell.startsWith("-")) this.traits.negative ??= example;
       return "number";
     }
-    const literal = readLiteral(cell);
+    const literal = parseLocaleNeutralCell(cell);
     if (literal !== undefined) {
       return "value" in literal ? kindOfLiteral(cell, literal.value) : "marker";
     }
@@ -150,20 +150,20 @@ export class ColumnProfile {
     if (fraction === "") return;
     found.fraction ??= example;
     if (hasTrailingZeros(number)) found.padded ??= example;
-    this.#places[mark] ||= fraction.length;
-    if (this.#places[mark] !== fraction.length) found.uneven ??= example;
+    this.#decimalPlaces[mark] ||= fraction.length;
+    if (this.#decimalPlaces[mark] !== fraction.length) found.uneven ??= example;
   }
 
   #addDate(example: ExampleCell): boolean {
     const { cell } = example;
-    const found = readDate(cell);
+    const found = parseCellDate(cell);
     if (found === undefined) return false;
-    const order = inferDayOrder(cell);
+    const order = inferDayMonthOrder(cell);
     const sign = dateSeparatorOf(cell);
     if (sign !== undefined) this.dateSigns.add(sign);
     if (order !== undefined) this.traits[order] ??= example;
     if (found === "order") this.traits.ambiguousDate ??= example;
-    const date = found === "order" ? readDate(cell, { dates: "dmy" }) : found;
+    const date = found === "order" ? parseCellDate(cell, { dates: "dmy" }) : found;
     if (typeof date !== "object") return false;
     if (date.conversions.includes("century")) this.traits.century ??= example;
     if (date.ns !== 0) this.traits.nanoseconds ??= example;
@@ -172,9 +172,9 @@ export class ColumnProfile {
   }
 }
 
-function kindOfLiteral(cell: string, value: BsonValue): CellTrait {
+function kindOfLiteral(cell: string, value: BsonValue): CellTypeEvidence {
   if (cell.startsWith('"')) return "jsonString";
-  if (/^[[{]/.test(cell)) return isExactJson(cell) ? "JSON" : "text";
+  if (/^[[{]/.test(cell)) return parsesJsonLosslessly(cell) ? "JSON" : "text";
   if (value instanceof ObjectId) return "ObjectId";
   if (value === null) return "null";
   return typeof value === "boolean" ? "boolean" : "infinity";

@@ -3,15 +3,15 @@
  * loses anything; otherwise it stays text, and the summary names the cell that prevents it.
  */
 import type { TimeZone } from "../../base/time-zone.ts";
-import type { DayOrder } from "./cell-dates.ts";
+import type { DayMonthOrder } from "./cell-dates.ts";
 import type { CellParseOptions } from "./cell-values.ts";
 import type { ColumnProfile, ExampleCell } from "./column-profile.ts";
-import { cellForMessage } from "./conversions.ts";
+import { formatCellForMessage } from "./conversions.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 
-export interface ColumnOptions {
+export interface ColumnInferenceOptions {
   readonly decimal?: "." | "," | undefined;
-  readonly dates?: DayOrder | undefined;
+  readonly dates?: DayMonthOrder | undefined;
   readonly zone?: TimeZone | undefined;
   readonly types?: ReadonlyMap<string, ColumnType> | undefined;
   /** True if the rows become time-series points, which cannot store decimals or JSON. */
@@ -30,7 +30,7 @@ interface Candidate {
   readonly name: string;
   readonly profile: ColumnProfile;
   readonly form: CellParseOptions;
-  readonly options: ColumnOptions;
+  readonly options: ColumnInferenceOptions;
 }
 
 const identifierNames =
@@ -39,20 +39,21 @@ const identifierNames =
 export function inferCsvColumns(
   names: readonly string[],
   profiles: readonly ColumnProfile[],
-  options: ColumnOptions & { readonly delimiter: string },
+  options: ColumnInferenceOptions & { readonly delimiter: string },
 ): CsvColumn[] {
   const converted = profiles.filter(({ texts, values }) => texts < values);
   const withFractions = converted.filter((each) => {
-    const mark = markOf(each);
+    const mark = decimalMarkOf(each);
     return mark !== undefined && each.numbers[mark].fraction !== undefined;
   });
-  const usualMark = agreed(withFractions.map(markOf));
+  const usualMark = agreed(withFractions.map(decimalMarkOf));
   return profiles.map((profile, at) => {
     const name = names[at] ?? "";
     // In a comma-separated file, assume a decimal point, unless the column has a number such as
     // "1,234", whose comma is ambiguous.
     const isPoint = options.delimiter === "," && profile.numbers["."].grouped === undefined;
-    const decimal = options.decimal ?? markOf(profile) ?? usualMark ?? (isPoint ? "." : undefined);
+    const decimal =
+      options.decimal ?? decimalMarkOf(profile) ?? usualMark ?? (isPoint ? "." : undefined);
     const signsOf = ({ dateSigns }: ColumnProfile): string => [...dateSigns].sort().join("");
     const alike = converted.filter((other) => signsOf(other) === signsOf(profile));
     const dates = options.dates ?? orderOf(profile) ?? agreed(alike.map(orderOf));
@@ -76,11 +77,11 @@ function agreed<T>(values: readonly (T | undefined)[]): T | undefined {
  * Returns the decimal mark that the column's numbers require. If they conflict, the earlier line
  * decides.
  */
-function markOf({ numbers }: ColumnProfile): "." | "," | undefined {
+function decimalMarkOf({ numbers }: ColumnProfile): "." | "," | undefined {
   return earlier([".", numbers[","].misfit], [",", numbers["."].misfit]);
 }
 
-function orderOf({ traits }: ColumnProfile): DayOrder | undefined {
+function orderOf({ traits }: ColumnProfile): DayMonthOrder | undefined {
   return earlier(["dmy", traits.dmy], ["mdy", traits.mdy]);
 }
 
@@ -110,7 +111,7 @@ function columnOf(candidate: Candidate): CsvColumn {
     return { ...column, type: kinds.includes("decimal") ? "decimals" : "values", label };
   }
   const { example, problem, flag } = found;
-  const reason = `${cellForMessage(example.cell)} in line ${example.line} ${problem}; see ${flag}`;
+  const reason = `${formatCellForMessage(example.cell)} in line ${example.line} ${problem}; see ${flag}`;
   const isMeasured = traits.number !== undefined && identifier === undefined;
   const isAmbiguous = isMeasured && form.decimal === undefined && !!traits.ambiguousNumber;
   return { ...text, reason, isMeasured, isAmbiguous };

@@ -4,7 +4,7 @@ import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 export interface ContinuousQuery {
   readonly database: string;
@@ -17,7 +17,7 @@ export async function fetchContinuousQueries(link: TransferHttpClient): Promise<
   const tables = await runInfluxQuery(link, "SHOW CONTINUOUS QUERIES");
   return tables.flatMap(({ name: database = "", values = [] }) => {
     return values.map(([name, text]) => {
-      return { database, text: String(text), place: placeOf(String(name), database) };
+      return { database, text: String(text), place: queryLabel(String(name), database) };
     });
   });
 }
@@ -37,7 +37,7 @@ type WantedQuery = Omit<ContinuousQuery, "database">;
 export async function createContinuousQueries(
   { link, isDryRun }: QueryTarget,
   queries: readonly WantedQuery[],
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<WantedQuery[]> {
   const stored =
     link === undefined || queries.length === 0 ? [] : await fetchContinuousQueries(link);
@@ -47,7 +47,7 @@ export async function createContinuousQueries(
     try {
       const [query] = parseQuery(text);
       const isQuery = query?.kind === "create continuous query";
-      const other = isQuery ? known.get(placeOf(query.name, query.database)) : undefined;
+      const other = isQuery ? known.get(queryLabel(query.name, query.database)) : undefined;
       if (other === undefined) {
         if (link !== undefined && !isDryRun) await runInfluxQuery(link, text);
         created.push({ text, place });
@@ -62,7 +62,7 @@ export async function createContinuousQueries(
   return created;
 }
 
-function placeOf(name: string, database: string): string {
+function queryLabel(name: string, database: string): string {
   return `Continuous query ${name} of ${database}`;
 }
 

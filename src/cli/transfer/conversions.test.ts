@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ConversionCounter } from "./conversions.ts";
+import { CellConversionCounter } from "./conversions.ts";
 
-test("ConversionCounter counts by column, and lists a limited number", () => {
-  const conversions = new ConversionCounter();
+test("CellConversionCounter counts by column, and lists a limited number", () => {
+  const conversions = new CellConversionCounter();
   for (const cell of ["NA", "-"]) conversions.count("a", "missing", cell);
   assert.deepEqual(conversions.notes(), ["a: 2 values such as NA: left out as missing"]);
   for (let at = 0; at < 104; at++) conversions.count(`c${at}`, "rounded", "1");

@@ -40,31 +40,34 @@ const conversionTexts = {
   replacedId: "left out, because --id names another column",
 } as const;
 
-export type ConversionKind = keyof typeof conversionTexts;
+export type CellConversionKind = keyof typeof conversionTexts;
 
 /** Records that `value` in `column` was converted. */
-export type ConversionCallback = (
+export type CellConversionListener = (
   column: string,
-  conversion: ConversionKind,
+  conversion: CellConversionKind,
   value: string,
 ) => void;
 
 /** A no-op counter for the passes that only examine the input. */
-export const ignoreConversion: ConversionCallback = () => {};
+export const noopConversionListener: CellConversionListener = () => {};
 
-export class ConversionCounter {
-  readonly #columns = new Map<string, Map<ConversionKind, { count: number; example: string }>>();
+export class CellConversionCounter {
+  readonly #columns = new Map<
+    string,
+    Map<CellConversionKind, { count: number; example: string }>
+  >();
   #listed = 0;
   #others = 0;
 
-  readonly count: ConversionCallback = (column, conversion, value) => {
+  readonly count: CellConversionListener = (column, conversion, value) => {
     const counts = this.#columns.get(column);
     const known = counts?.get(conversion);
     if (known !== undefined) known.count++;
     else if (this.#listed === LISTED_MAX) this.#others++;
     else {
       this.#listed++;
-      const first = { count: 1, example: cellForMessage(value) };
+      const first = { count: 1, example: formatCellForMessage(value) };
       this.#columns.set(column, (counts ?? new Map()).set(conversion, first));
     }
   };
@@ -83,7 +86,7 @@ export class ConversionCounter {
 }
 
 /** Formats a cell for a message: truncated, on one line, and with control characters escaped. */
-export function cellForMessage(cell: string): string {
+export function formatCellForMessage(cell: string): string {
   const isLong = cell.length > SHOWN_CHARACTERS_MAX;
   const text = isLong ? `${cell.slice(0, SHOWN_CHARACTERS_MAX)}…` : cell;
   return /^\s|\s$|\p{Cc}/u.test(text) ? JSON.stringify(text) : text;

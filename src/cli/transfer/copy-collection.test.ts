@@ -8,7 +8,7 @@ import { interruptAndResume, runAndSummarize } from "../../../test/support/trans
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 test("copyCollection() resumes after the last document, whatever the types of the ids", async (t) => {
   const { http: server, mongo } = await startInProcessServer(t, { "mongo-addr": "127.0.0.1:0" });
@@ -24,7 +24,7 @@ test("copyCollection() resumes after the last document, whatever the types of th
   await runAndSummarize((tally) => exportMongodb(folder, { server, mongo }, tally));
   for (const [namespace, source] of Object.entries({ dump: folder, server: url })) {
     const given = { server, mongo, db: "shop", namespace };
-    const run = (tally: TransferTally) => importMongodb(source, given, tally);
+    const run = (tally: TransferProgressTracker) => importMongodb(source, given, tally);
     // The first collection records two checkpoints: one after its document and one at its end.
     assert.deepEqual(await interruptAndResume(run, 3), [1_001, 12]);
     const copy = client.db(namespace).collection("b");

@@ -7,7 +7,7 @@ import { readDocument, readField } from "../../bson/read.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { withNewId } from "../../models/documents/bucket-writer.ts";
-import { CHECKPOINT_END } from "./checkpoint.ts";
+import { CHECKPOINT_COMPLETED_MARK } from "./checkpoint.ts";
 import { pluralize } from "./pluralize.ts";
 import { documentDigest } from "./document-digest.ts";
 import { BATCH_DOCUMENTS_MAX } from "./document-sink.ts";
@@ -22,12 +22,12 @@ import {
 import {
   toOrdinaryCollection,
   isTimeseries,
-  measurementsOf,
-  withUniqueId,
+  readTimeseriesDocuments,
+  withUniqueMeasurementId,
 } from "./mongo-timeseries.ts";
-import { PipelinedSender } from "./pipelined-sender.ts";
+import { BackgroundBatchSender } from "./pipelined-sender.ts";
 import { compareWithStored } from "./stored-documents.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const BATCH_BYTES = 2 * 1024 * 1024;
 const validationOptions = ["validator", "validationLevel", "validationAction"];
@@ -37,7 +37,7 @@ const validationOptions = ["validator", "validationLevel", "validationAction"];
  */
 const retentionOptions = ["viewOn", "capped", "size", "max", "expireAfterSeconds"];
 
-export interface CollectionTarget {
+export interface CollectionCopyDestination {
   /** The database in which the collection and its indexes are created. */
   readonly db: Db;
   /** The database that holds the existing documents, if it is not `db`. */
@@ -57,14 +57,15 @@ export interface CollectionTarget {
 
 export async function copyCollection(
   collection: MongoCollection,
-  target: CollectionTarget,
-  tally: TransferTally,
+  target: CollectionCopyDestination,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { db } = target;
   const { database, name, type } = collection;
-  const place = `${database}.${name}`;
+  const collectionLabel = `${database}.${name}`;
   const outcome = await defineCollection(collection, db, tally);
-  if (type === "view") return outcome === "same" ? tally.note(`${place} is a view`) : undefined;
+  if (type === "view")
+    return outcome === "same" ? tally.note(`${collectionLabel} is a view`) : undefined;
   if (outcome === "unfit") {
     for await (const _ of collection.documents()) tally.refuseMany(1);
     return;
@@ -77,7 +78,10 @@ export async function copyCollection(
     const sent = tally.written + tally.skipped - before;
     const lost = sent - (await db.collection(name).estimatedDocumentCount());
     if (lost > 0) {
-      tally.refuse(`${pluralize(lost, "documents")} of ${place}`, "removed to keep within its cap");
+      tally.refuse(
+        `${pluralize(lost, "documents")} of ${collectionLabel}`,
+        "removed to keep within its cap",
+      );
       tally.refuseMany(lost - 1);
       tally.wrote(-Math.min(lost, tally.written));
     }
@@ -86,7 +90,7 @@ export async function copyCollection(
     const own = String(index.get("name"));
     if (own === "_id_") continue;
     const fault = (await createIndex(db, name, index)) ?? (await target.indexFault?.(own));
-    if (fault !== undefined) tally.refuse(`Index ${own} of ${place}`, fault);
+    if (fault !== undefined) tally.refuse(`Index ${own} of ${collectionLabel}`, fault);
   }
 }
 
@@ -94,16 +98,18 @@ export async function copyCollection(
 async function defineCollection(
   collection: MongoCollection,
   db: Db,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<"same" | "different" | "unfit"> {
   const { database, name, type, lacksDefinition = false } = collection;
-  const place = `${database}.${name}`;
-  const what = `${type === "view" ? "View" : "Collection"} ${place}`;
+  const collectionLabel = `${database}.${name}`;
+  const what = `${type === "view" ? "View" : "Collection"} ${collectionLabel}`;
   const [existing] = await listCollections(db, { name });
   const isKept = existing?.type === "timeseries";
   const { options } = isKept ? collection : toOrdinaryCollection(collection);
-  if (isTimeseries(collection) && !isKept) tally.note(`${place} is an ordinary collection now`);
-  if (lacksDefinition) tally.note(`${place} has no metadata file, and so no options or indexes`);
+  if (isTimeseries(collection) && !isKept)
+    tally.note(`${collectionLabel} is an ordinary collection now`);
+  if (lacksDefinition)
+    tally.note(`${collectionLabel} has no metadata file, and so no options or indexes`);
   if (existing === undefined) {
     const fault = await createCollection(db, name, options);
     if (fault !== undefined) tally.refuse(what, fault);
@@ -116,7 +122,7 @@ async function defineCollection(
     return options.has("validator") || !validationOptions.includes(each);
   });
   if (!options.has("validator") && existing.options.has("validator")) {
-    tally.note(`${place} keeps its validator, which the source does not have`);
+    tally.note(`${collectionLabel} keeps its validator, which the source does not have`);
   }
   if (names.length === 0) return "same";
   const isUnfit = type !== "view" && losesDocuments(existing.options, names);
@@ -138,7 +144,7 @@ function losesDocuments(options: BsonDocument, differing: readonly string[]): bo
 async function* withIds(
   { database, name, documents }: MongoCollection,
   after: string | undefined,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): AsyncGenerator<DocumentWithPosition, void> {
   let count = 0;
   for await (const each of documents(after)) {
@@ -163,15 +169,15 @@ async function* withIds(
 
 async function copyDocuments(
   collection: MongoCollection,
-  target: CollectionTarget,
-  tally: TransferTally,
+  target: CollectionCopyDestination,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { database, name } = collection;
   const { checkpoint } = tally;
   const part = `${database}.${name}`;
   const after = checkpoint.markOf(part);
-  if (after === CHECKPOINT_END) return;
-  const ahead = new PipelinedSender();
+  if (after === CHECKPOINT_COMPLETED_MARK) return;
+  const batchSender = new BackgroundBatchSender();
   let batch: Buffer[] = [];
   let bytes = 0;
   let markOfLast: (() => string) | undefined;
@@ -180,13 +186,13 @@ async function copyDocuments(
     const mark = markOfLast?.();
     batch = [];
     bytes = 0;
-    await ahead.send(async () => {
+    await batchSender.send(async () => {
       await resolveDuplicateIds(await send(), { collection, target }, tally);
       if (mark !== undefined) checkpoint.reach(part, mark);
     });
   };
   const documents = isTimeseries(collection)
-    ? measurementsOf(collection, tally)
+    ? readTimeseriesDocuments(collection, tally)
     : withIds(collection, after, tally);
   for await (const { document, mark } of documents) {
     // A document that exceeds the batch size, up to 16 MB, is sent in its own batch.
@@ -197,8 +203,8 @@ async function copyDocuments(
     markOfLast = mark;
   }
   if (batch.length > 0) await flush();
-  await ahead.end();
-  checkpoint.reach(part, CHECKPOINT_END);
+  await batchSender.end();
+  checkpoint.reach(part, CHECKPOINT_COMPLETED_MARK);
 }
 
 /**
@@ -207,8 +213,11 @@ async function copyDocuments(
  */
 async function resolveDuplicateIds(
   taken: readonly Buffer[],
-  { collection, target }: Readonly<{ collection: MongoCollection; target: CollectionTarget }>,
-  tally: TransferTally,
+  {
+    collection,
+    target,
+  }: Readonly<{ collection: MongoCollection; target: CollectionCopyDestination }>,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   if (taken.length === 0) return;
   const { name } = collection;
@@ -218,7 +227,7 @@ async function resolveDuplicateIds(
   const others = found === undefined ? [] : [...found.different, ...found.missing];
   tally.skipped += taken.length - others.length;
   if (others.length > 0 && isTimeseries(collection)) {
-    const there = await target.sender(others.map((each) => withUniqueId(each)))();
+    const there = await target.sender(others.map((each) => withUniqueMeasurementId(each)))();
     tally.skipped += there.length;
     return;
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const definitions = [
   'CREATE DATABASE "my home"',
@@ -31,7 +31,7 @@ test("copyInflux() copies all readable data of a database, and is safe to repeat
   assert.match(await source.post("/write?db=my+home", "m,h=2 f=5"), /^204/);
   const copy = { from, to, isDryRun: false, database: "my home" };
   for (const isDryRun of [true, false, false]) {
-    const tally = new TransferTally("points", { write: undefined, now: () => 0 });
+    const tally = new TransferProgressTracker("points", { write: undefined, now: () => 0 });
     await copyInflux({ ...copy, isDryRun }, tally);
     const summary = tally.summary();
     assert.match(summary, /^5 points written$/m);
@@ -52,7 +52,7 @@ test("copyInflux() copies all readable data of a database, and is safe to repeat
     );
   }
   const unknown = { ...copy, database: "none" };
-  const tally = new TransferTally("points", { write: undefined, now: () => 0 });
+  const tally = new TransferProgressTracker("points", { write: undefined, now: () => 0 });
   await assert.rejects(copyInflux(unknown, tally), /No database none: there are db, my home/);
   await Promise.all([source.server.close(), target.server.close()]);
 });

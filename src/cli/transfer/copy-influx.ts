@@ -4,24 +4,24 @@
  */
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
-import { CHECKPOINT_END } from "./checkpoint.ts";
+import { CHECKPOINT_COMPLETED_MARK } from "./checkpoint.ts";
 import { fetchContinuousQueries, createContinuousQueries } from "./continuous-queries.ts";
-import { LinePointParser } from "./line-points.ts";
-import { PipelinedSender } from "./pipelined-sender.ts";
-import { PointSink } from "./point-sink.ts";
+import { LineProtocolPointParser } from "./line-points.ts";
+import { BackgroundBatchSender } from "./pipelined-sender.ts";
+import { PointBatchWriter } from "./point-sink.ts";
 import { readPointsByTime } from "./read-points.ts";
 import type { MeasurementInPolicy } from "./read-points.ts";
 import {
   runInfluxQuery,
   resolveDatabaseNames,
   createDatabaseStatement,
-  policyStatement,
-  quotedName,
+  retentionPolicyStatement,
+  quoteInfluxIdentifier,
   queryRows,
 } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { incompletePredictionNote, PointWritePredictor } from "./write-rules.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { storedDataUnreadableWarning, ImportSchemaPredictor } from "./write-rules.ts";
 
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 
@@ -36,28 +36,31 @@ export interface InfluxCopyOptions {
 }
 
 interface PlannedCopy extends InfluxCopyOptions {
-  readonly rules: PointWritePredictor;
+  readonly rules: ImportSchemaPredictor;
 }
 
 /** Copies the databases and returns their names. */
 export async function copyInflux(
   given: InfluxCopyOptions,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<string[]> {
   const { from, to, database, isDryRun, isAbsent = false } = given;
-  const copy = { ...given, rules: new PointWritePredictor(to, { isEmpty: isAbsent }) };
+  const copy = { ...given, rules: new ImportSchemaPredictor(to, { isEmpty: isAbsent }) };
   const names = await resolveDatabaseNames(from, database);
   for (const name of names) {
     const policies = await copyPolicies(copy, name, tally);
-    const measurements = await queryRows(from, `SHOW MEASUREMENTS ON ${quotedName(name)}`);
+    const measurements = await queryRows(
+      from,
+      `SHOW MEASUREMENTS ON ${quoteInfluxIdentifier(name)}`,
+    );
     for (const policy of policies) {
       for (const [measurement = ""] of measurements) {
-        const place = { database: name, policy, measurement };
-        await (isDryRun ? predictPoints : copyPoints)(copy, place, tally);
+        const measurementRef = { database: name, policy, measurement };
+        await (isDryRun ? predictPoints : copyPoints)(copy, measurementRef, tally);
       }
     }
   }
-  if (isDryRun && !copy.rules.isComplete) tally.note(incompletePredictionNote);
+  if (isDryRun && !copy.rules.isComplete) tally.note(storedDataUnreadableWarning);
   const queries = (await fetchContinuousQueries(from)).filter((each) =>
     names.includes(each.database),
   );
@@ -72,16 +75,16 @@ export async function copyInflux(
  */
 async function copyPoints(
   { from, to }: InfluxCopyOptions,
-  place: MeasurementInPolicy,
-  tally: TransferTally,
+  measurementRef: MeasurementInPolicy,
+  tally: TransferProgressTracker,
 ): Promise<void> {
-  const { database, policy, measurement } = place;
+  const { database, policy, measurement } = measurementRef;
   const { checkpoint } = tally;
   const part = JSON.stringify([database, policy, measurement]);
   let mark = checkpoint.markOf(part);
-  if (mark === CHECKPOINT_END) return;
-  const points = new PointSink(to, tally);
-  const ahead = new PipelinedSender();
+  if (mark === CHECKPOINT_COMPLETED_MARK) return;
+  const points = new PointBatchWriter(to, tally);
+  const batchSender = new BackgroundBatchSender();
   let lines: string[] = [];
   let size = 0;
   const flush = async (): Promise<void> => {
@@ -91,13 +94,13 @@ async function copyPoints(
     size = 0;
     const placed = () => texts.map((text) => ({ text, place: `${database}.${measurement}` }));
     const batch = { body: texts.join("\n"), count: texts.length, lines: placed };
-    await ahead.send(async () => {
+    await batchSender.send(async () => {
       await points.write({ target: { database, policy }, ...batch });
       if (reached !== undefined) checkpoint.reach(part, reached);
     });
   };
   const since = mark === undefined ? undefined : BigInt(mark);
-  for await (const read of readPointsByTime(from, place, since)) {
+  for await (const read of readPointsByTime(from, measurementRef, since)) {
     mark = String(read.spanStart);
     for (const line of read.lines) {
       lines.push(line);
@@ -106,8 +109,8 @@ async function copyPoints(
     if (size >= BATCH_CHARACTERS) await flush();
   }
   if (lines.length > 0) await flush();
-  await ahead.end();
-  checkpoint.reach(part, CHECKPOINT_END);
+  await batchSender.end();
+  checkpoint.reach(part, CHECKPOINT_COMPLETED_MARK);
 }
 
 /**
@@ -116,14 +119,14 @@ async function copyPoints(
  */
 async function predictPoints(
   { from, rules: planned }: PlannedCopy,
-  place: MeasurementInPolicy,
-  tally: TransferTally,
+  measurementRef: MeasurementInPolicy,
+  tally: TransferProgressTracker,
 ): Promise<void> {
-  const rules = await planned.rulesFor(place, place.measurement);
+  const rules = await planned.rulesFor(measurementRef, measurementRef.measurement);
   // Check the points only if they can be too old or the database exists. A new database gets the
   // source's shard groups, so field types cannot conflict.
-  const mayRefuse = rules.oldest > -Infinity || (await planned.exists(place.database));
-  for await (const { lines } of readPointsByTime(from, place, undefined)) {
+  const mayRefuse = rules.oldest > -Infinity || (await planned.exists(measurementRef.database));
+  for await (const { lines } of readPointsByTime(from, measurementRef, undefined)) {
     if (!mayRefuse) {
       tally.wrote(lines.length);
       continue;
@@ -132,14 +135,14 @@ async function predictPoints(
     const points = lines.map((text, line) => {
       return { line, start: end + 1, end: (end += 1 + Buffer.byteLength(text)) };
     });
-    const block = { target: place, bytes: Buffer.from(lines.join("\n")), points };
-    const reader = new LinePointParser(block, 0);
+    const block = { target: measurementRef, bytes: Buffer.from(lines.join("\n")), points };
+    const reader = new LineProtocolPointParser(block, 0);
     for (const line of points) {
       const point = reader.read(line);
       const reason =
         typeof point === "string" ? point : rules.refusal(point.time.seconds, point.fields);
       if (reason === undefined) tally.wrote(1);
-      else tally.refuse(`${place.database}.${place.measurement}`, reason);
+      else tally.refuse(`${measurementRef.database}.${measurementRef.measurement}`, reason);
     }
   }
 }
@@ -148,10 +151,13 @@ async function predictPoints(
 async function copyPolicies(
   { from, to, isDryRun, rules }: PlannedCopy,
   database: string,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<string[]> {
-  const policies = await queryRows(from, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
-  const wanted = policies.map((policy) => policyStatement("CREATE", database, policy));
+  const policies = await queryRows(
+    from,
+    `SHOW RETENTION POLICIES ON ${quoteInfluxIdentifier(database)}`,
+  );
+  const wanted = policies.map((policy) => retentionPolicyStatement("CREATE", database, policy));
   const statements = parseQuery([createDatabaseStatement(database, policies), ...wanted].join(";"));
   for (const statement of statements) {
     for (const each of (await rules.define(statement, tally)) ?? []) {

@@ -4,9 +4,9 @@
  */
 import { randomBytes } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
-import { runInfluxQuery, quotedName, queryRows } from "./series-schema.ts";
+import { runInfluxQuery, quoteInfluxIdentifier, queryRows } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 export interface UserCopyOptions {
   readonly from: TransferHttpClient;
@@ -23,7 +23,10 @@ export interface UserCopyOptions {
   readonly isAbsent: boolean;
 }
 
-export async function copyUsers(copy: UserCopyOptions, tally: TransferTally): Promise<void> {
+export async function copyUsers(
+  copy: UserCopyOptions,
+  tally: TransferProgressTracker,
+): Promise<void> {
   try {
     await copyEach(copy, tally);
   } catch (error) {
@@ -32,14 +35,14 @@ export async function copyUsers(copy: UserCopyOptions, tally: TransferTally): Pr
   }
 }
 
-async function copyEach(copy: UserCopyOptions, tally: TransferTally): Promise<void> {
+async function copyEach(copy: UserCopyOptions, tally: TransferProgressTracker): Promise<void> {
   const { from, to, isWholeServer, isDryRun, isAbsent } = copy;
   const users = await queryRows(from, "SHOW USERS");
   if (users.length === 0) return;
   const known = new Set(isAbsent ? [] : (await queryRows(to, "SHOW USERS")).map(([name]) => name));
   const created: string[] = [];
   for (const [name = "", isAdmin] of users) {
-    const user = quotedName(name);
+    const user = quoteInfluxIdentifier(name);
     const grants = await grantsOf(copy, user);
     if (!isWholeServer && grants.length === 0) continue;
     if (known.has(name)) {
@@ -68,6 +71,6 @@ async function grantsOf({ from, databases }: UserCopyOptions, user: string): Pro
   const grants = await queryRows(from, `SHOW GRANTS FOR ${user}`);
   return grants.flatMap(([database = "", privilege = ""]) => {
     if (privilege === "NO PRIVILEGES" || !databases.includes(database)) return [];
-    return [`GRANT ${privilege} ON ${quotedName(database)} TO ${user}`];
+    return [`GRANT ${privilege} ON ${quoteInfluxIdentifier(database)} TO ${user}`];
   });
 }

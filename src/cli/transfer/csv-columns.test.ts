@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { Double } from "../../bson/types.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";
-import type { ColumnOptions } from "./column-types.ts";
+import type { ColumnInferenceOptions } from "./column-types.ts";
 import { convertCell } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 
 /** Builds a column from the cells and converts the last cell. */
-function last(cells: readonly string[], type?: ColumnType, given: ColumnOptions = {}) {
+function last(cells: readonly string[], type?: ColumnType, given: ColumnInferenceOptions = {}) {
   const types = new Map(type === undefined ? [] : [["c", type] as const]);
   const profile = new ColumnProfile();
   for (const [at, cell] of cells.entries()) profile.add(cell, at + 2);

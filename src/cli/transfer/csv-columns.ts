@@ -3,7 +3,12 @@ import { CronosError } from "../../base/errors.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { parseCompactDate, NanosecondDate, wallTimeToInstant, readDate } from "./cell-dates.ts";
+import {
+  parseCompactDate,
+  NanosecondDate,
+  wallTimeToInstant,
+  parseCellDate,
+} from "./cell-dates.ts";
 import type { CellDate } from "./cell-dates.ts";
 import {
   fitsDecimal,
@@ -15,10 +20,10 @@ import {
   parseCellNumber,
 } from "./cell-numbers.ts";
 import type { ParsedCellNumber } from "./cell-numbers.ts";
-import { ambiguousNumberPattern, readCell, readLiteral } from "./cell-values.ts";
+import { ambiguousNumberPattern, parseCellValue, parseLocaleNeutralCell } from "./cell-values.ts";
 import type { CellParseOptions } from "./cell-values.ts";
-import { cellForMessage } from "./conversions.ts";
-import type { ConversionCallback } from "./conversions.ts";
+import { formatCellForMessage } from "./conversions.ts";
+import type { CellConversionListener } from "./conversions.ts";
 
 /** The types that --types accepts. A `tag` column is read as text. */
 export const columnTypes = [
@@ -59,21 +64,24 @@ export interface CsvColumn {
 export function convertCell(
   cell: string,
   column: CsvColumn,
-  count: ConversionCallback,
+  count: CellConversionListener,
 ): BsonValue | undefined {
   const { name, type } = column;
   if (type === "text" || type === "tag") return cell;
   const isGuessed = type === "values" || type === "decimals";
-  const literal = readLiteral(cell);
+  const literal = parseLocaleNeutralCell(cell);
   if (literal === undefined || ("value" in literal && literal.value !== null)) {
     const value = isGuessed
       ? (literal?.value ?? anyValue(cell, column, count))
       : (typedLiteral(literal?.value, type) ?? typedValue(cell, column, count));
     if (value !== undefined) return value;
-    const reading = readCell(cell, column.form);
+    const reading = parseCellValue(cell, column.form);
     const hint = reading !== undefined && "hint" in reading ? `, ${reading.hint}` : "";
     const expected = `expected a value of type ${column.label}${hint}`;
-    throw new CronosError("INVALID_ARGUMENT", `${name} is ${cellForMessage(cell)}: ${expected}`);
+    throw new CronosError(
+      "INVALID_ARGUMENT",
+      `${name} is ${formatCellForMessage(cell)}: ${expected}`,
+    );
   }
   // Keep a missing-value marker such as NA as text in documents. The numeric fields of time-series
   // points cannot store it.
@@ -89,12 +97,12 @@ export function convertCell(
 function anyValue(
   cell: string,
   column: CsvColumn,
-  count: ConversionCallback,
+  count: CellConversionListener,
 ): BsonValue | undefined {
   const { form, type } = column;
   if (type === "values" && cell.length < 10 && shortIntegerPattern.test(cell)) return Number(cell);
   const number = parseCellNumber(cell, form.decimal ?? ".");
-  if (number === undefined) return dateValue(cell, readDate(cell, form), { column, count });
+  if (number === undefined) return dateValue(cell, parseCellDate(cell, form), { column, count });
   const isDecimal = type === "decimals";
   countNotation(cell, number, { column, count });
   return isDecimal ? parseDecimal(number.digits) : cellNumberToBson(number);
@@ -102,7 +110,7 @@ function anyValue(
 
 interface Counting {
   readonly column: CsvColumn;
-  readonly count: ConversionCallback;
+  readonly count: CellConversionListener;
 }
 
 function countNotation(cell: string, number: ParsedCellNumber, { column, count }: Counting): void {
@@ -140,12 +148,12 @@ const booleanWords: ReadonlyMap<string, boolean> = new Map(
 function typedValue(
   cell: string,
   column: CsvColumn,
-  count: ConversionCallback,
+  count: CellConversionListener,
 ): BsonValue | undefined {
   const { name, type, form } = column;
   if (type === "boolean") return booleanWords.get(cell.toLowerCase());
   if (type === "date") {
-    const date = parseCompactDate(cell, form.zone) ?? readDate(cell, form);
+    const date = parseCompactDate(cell, form.zone) ?? parseCellDate(cell, form);
     return dateValue(cell, date ?? spreadsheetDay(cell, form), { column, count });
   }
   if (form.decimal === undefined && ambiguousNumberPattern.test(cell)) return undefined;

@@ -3,8 +3,8 @@
  * may precede the header.
  */
 import { CronosError } from "../../base/errors.ts";
-import { removeTextApostrophe } from "./text-apostrophe.ts";
-import { readCell } from "./cell-values.ts";
+import { unescapeSpreadsheetText } from "./text-apostrophe.ts";
+import { parseCellValue } from "./cell-values.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
 
@@ -58,10 +58,12 @@ export function detectCsvHeader(sample: string, options: HeaderOptions): CsvHead
   }
   checkHeader(header, rows.slice(0, at));
   const names = header.cells.map((name) => {
-    const unmarked = options.isPlain === true ? undefined : removeTextApostrophe(name);
+    const unmarked = options.isPlain === true ? undefined : unescapeSpreadsheetText(name);
     return name === "" ? undefined : (unmarked ?? name).normalize("NFC");
   });
-  const twice = names.find((name, place) => name !== undefined && names.indexOf(name) !== place);
+  const twice = names.find(
+    (name, columnIndex) => name !== undefined && names.indexOf(name) !== columnIndex,
+  );
   const above = all.filter((row) => row.line < header.line && filledCells(row) > 0);
   const titles = above.length - (stated === undefined ? 0 : 1);
   if (twice === undefined) return { delimiter, line: header.line, names, titles };
@@ -97,7 +99,7 @@ function beginsWithNames([first, ...others]: readonly CsvRow[]): boolean {
   if (first?.line !== 1 || !first.cells.every(isName)) return false;
   return first.cells.some((name, at) => {
     const below = others.map(({ cells }) => cells[at] ?? "").filter((cell) => cell !== "");
-    return readCell(name) === undefined && below.length > 0 && !below.some(isName);
+    return parseCellValue(name) === undefined && below.length > 0 && !below.some(isName);
   });
 }
 
@@ -203,6 +205,6 @@ function checkHeader({ line, cells }: CsvRow, above: readonly CsvRow[]): void {
 function isName(cell: string): boolean {
   if (/^[\w.+-]+@[\w-]+\.[\w.-]+$/.test(cell)) return false;
   if (/^(?:19|20)\d\d$/.test(cell)) return true;
-  const reading = readCell(cell);
+  const reading = parseCellValue(cell);
   return reading === undefined || "kind" in reading ? cell === "" || !/^\d/.test(cell) : false;
 }

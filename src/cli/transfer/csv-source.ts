@@ -4,13 +4,13 @@
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { removeTextApostrophe } from "./text-apostrophe.ts";
+import { unescapeSpreadsheetText } from "./text-apostrophe.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";
-import type { ColumnOptions } from "./column-types.ts";
-import { cellForMessage } from "./conversions.ts";
-import type { ConversionCallback } from "./conversions.ts";
+import type { ColumnInferenceOptions } from "./column-types.ts";
+import { formatCellForMessage } from "./conversions.ts";
+import type { CellConversionListener } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import { convertCell, isSpreadsheetDayNumber } from "./csv-columns.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
@@ -24,7 +24,7 @@ import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 /** The number of rows that are examined for hints about column types. */
 const HINT_ROWS = 200;
 
-export interface CsvOptions extends HeaderOptions, ColumnOptions {
+export interface CsvOptions extends HeaderOptions, ColumnInferenceOptions {
   /**
    * The column names used in flags. A column that matches except for letter case is renamed to
    * match.
@@ -52,7 +52,7 @@ export async function openCsvSource(
   const header = detectCsvHeader(sample, options);
   const isStated = (options.delimiter ?? parseSepDirective(sample)) !== undefined;
   const isGuessed = !isStated && header.names.length > 1;
-  noteHeader(header, options);
+  reportHeader(header, options);
   const names = header.names.map((name) => name ?? "");
   for (const name of options.named ?? []) names[columnOf(name, names)] = name;
   const types = typesOf(names, options);
@@ -76,7 +76,7 @@ export async function openCsvSource(
   };
 }
 
-function noteHeader({ line, titles }: CsvHeader, { columns, note }: CsvOptions): void {
+function reportHeader({ line, titles }: CsvHeader, { columns, note }: CsvOptions): void {
   if (titles > 0) {
     const above = titles === 1 ? "1 line above it is" : `${titles} lines above it are`;
     note(`The names of the columns are in line ${line}; ${above} left out`);
@@ -129,7 +129,7 @@ async function profiled(
       if (first.length < HINT_ROWS) first.push(row);
       for (const [at, cell] of row.cells.entries()) {
         if (cell === "" || missing.includes(cell)) continue;
-        if (isPlain !== true && (cell === NULL_CELL || removeTextApostrophe(cell) !== undefined))
+        if (isPlain !== true && (cell === NULL_CELL || unescapeSpreadsheetText(cell) !== undefined))
           continue;
         profiles[at]?.add(cell, row.line, row.written[at] === true);
       }
@@ -142,9 +142,11 @@ function shapeFault({ cells }: CsvRow, { names }: CsvHeader): string | undefined
   if (cells.length <= names.findLastIndex((name) => name !== undefined)) {
     return `it has ${pluralize(cells.length, "cells")}, and the header ${names.length}`;
   }
-  const at = cells.findIndex((cell, place) => cell !== "" && names[place] === undefined);
+  const at = cells.findIndex(
+    (cell, columnIndex) => cell !== "" && names[columnIndex] === undefined,
+  );
   if (at < 0) return undefined;
-  return `${cellForMessage(cells[at] ?? "")} is in column ${at + 1}, which has no name`;
+  return `${formatCellForMessage(cells[at] ?? "")} is in column ${at + 1}, which has no name`;
 }
 
 interface Reading {
@@ -152,7 +154,7 @@ interface Reading {
   /** The columns in order, with undefined for an unnamed column. */
   readonly columns: readonly (CsvColumn | undefined)[];
   readonly options: CsvOptions;
-  readonly count: ConversionCallback;
+  readonly count: CellConversionListener;
 }
 
 function sourceRow(row: CsvRow, reading: Reading): SourceRow | RefusedRow {
@@ -192,7 +194,7 @@ function valueAt(
     count(name, column.isSeries ? "missing" : "null", cell);
     return null;
   }
-  const unmarked = removeTextApostrophe(cell);
+  const unmarked = unescapeSpreadsheetText(cell);
   if (unmarked === undefined) return convertCell(cell, column, count);
   count(name, "apostrophe", cell);
   return unmarked;

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { DocumentRules } from "./document-rules.ts";
+import { DocumentConstraintChecker } from "./document-rules.ts";
 
 const documentOf = (value: object) => parseExtendedDocument(JSON.stringify(value));
 const bytesOf = (value: object) => encodeDocument(documentOf(value));
 
-test("DocumentRules checks unique indexes up to its limit, then reports them as unchecked", async () => {
-  const rules = new DocumentRules({
+test("DocumentConstraintChecker checks unique indexes up to its limit, then reports them as unchecked", async () => {
+  const rules = new DocumentConstraintChecker({
     place: "d.c",
     options: documentOf({ collation: { locale: "en", strength: 2 } }),
     indexes: [documentOf({ key: { u: 1 }, name: "u", unique: true, sparse: true })],

@@ -18,7 +18,7 @@ import { documentFrom, subdocumentOf } from "./document-fields.ts";
 const KEYS_MAX = 500_000;
 
 /** The definition of a bucket, with options and indexes in MongoDB's format. */
-export interface DocumentRulesOptions {
+export interface DocumentConstraintOptions {
   /** The bucket's full name, as "namespace.bucket". */
   readonly place: string;
   readonly options: BsonDocument;
@@ -36,8 +36,8 @@ interface UniqueIndex {
   readonly isLater: boolean;
 }
 
-export class DocumentRules {
-  readonly #given: DocumentRulesOptions;
+export class DocumentConstraintChecker {
+  readonly #given: DocumentConstraintOptions;
   readonly #validator: Filter | undefined;
   readonly #unique: readonly UniqueIndex[];
   readonly #ids = new Set<Key>();
@@ -47,7 +47,7 @@ export class DocumentRules {
   /** Why the unique indexes are no longer checked. */
   #uncheckedReason: string | undefined;
 
-  constructor(given: DocumentRulesOptions) {
+  constructor(given: DocumentConstraintOptions) {
     const { options, indexes, laterIndexes = [] } = given;
     this.#given = given;
     const validator = subdocumentOf(options, "validator");

@@ -4,17 +4,17 @@ import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
 import { assertDistinct } from "../../../test/support/test-layout.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
-import { DocumentSink } from "./document-sink.ts";
-import type { DocumentTarget } from "./document-sink.ts";
+import { DocumentImportWriter } from "./document-sink.ts";
+import type { DocumentImportDestination } from "./document-sink.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
-test("DocumentSink writes each document once, however often it runs", async () => {
+test("DocumentImportWriter writes each document once, however often it runs", async () => {
   const { ask, fetchPath, close } = await serveHttpDocuments();
   const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
-  const write = async (given: Partial<DocumentTarget>, ...rows: readonly string[]) => {
-    const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
-    const sink = new DocumentSink(link, { bucket: "b", isDryRun: false, ...given }, tally);
+  const write = async (given: Partial<DocumentImportDestination>, ...rows: readonly string[]) => {
+    const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
+    const sink = new DocumentImportWriter(link, { bucket: "b", isDryRun: false, ...given }, tally);
     for (const [at, row] of rows.entries()) {
       await sink.add(parseExtendedDocument(row), `Line ${at + 1}`);
     }
@@ -39,12 +39,12 @@ test("DocumentSink writes each document once, however often it runs", async () =
   await close();
 });
 
-test("DocumentSink reports a missing id, a duplicate id and a unique index violation", async () => {
+test("DocumentImportWriter reports a missing id, a duplicate id and a unique index violation", async () => {
   const { ask, fetchPath, close } = await serveHttpDocuments();
   const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
   await ask("buckets/b/indexes", { body: { key: { u: 1 }, unique: true } });
-  const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
-  const sink = new DocumentSink(link, { bucket: "b", id: "mail", isDryRun: false }, tally);
+  const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
+  const sink = new DocumentImportWriter(link, { bucket: "b", id: "mail", isDryRun: false }, tally);
   const rows = ['{"u":1,"mail":"a"}', '{"u":1,"mail":"b"}', '{"u":3}', '{"u":4,"mail":"a"}'];
   rows.push('{"mail":"a","u":1}');
   for (const [at, row] of rows.entries())
@@ -60,7 +60,7 @@ test("DocumentSink reports a missing id, a duplicate id and a unique index viola
   for (const isDryRun of [true, false]) {
     summaries.push(
       await runAndSummarize(async (own) => {
-        const next = new DocumentSink(link, { bucket: "b", isDryRun }, own);
+        const next = new DocumentImportWriter(link, { bucket: "b", isDryRun }, own);
         for (const u of [1, 0, 2, 2]) await next.add(new Map([["u", u]]), `Row ${u}`);
         await next.end();
       }),

@@ -17,15 +17,15 @@ import {
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { bucketApiPath, fetchBucketRules } from "./bucket-rules.ts";
-import { CountingCheckpoint } from "./checkpoint.ts";
+import { bucketApiPath, fetchBucketConstraints } from "./bucket-rules.ts";
+import { ItemCountCheckpoint } from "./checkpoint.ts";
 import { documentDigest } from "./document-digest.ts";
-import type { DocumentRules } from "./document-rules.ts";
-import { PipelinedSender } from "./pipelined-sender.ts";
-import { sortableNumber, ExternalLineSorter } from "./external-line-sorter.ts";
+import type { DocumentConstraintChecker } from "./document-rules.ts";
+import { BackgroundBatchSender } from "./pipelined-sender.ts";
+import { zeroPadForSorting, ExternalLineSorter } from "./external-line-sorter.ts";
 import { parseStoredDocument } from "./stored-json.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { noteUncheckedRules } from "./unchecked-limits.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { reportRulesSkippedByDryRun } from "./unchecked-limits.ts";
 
 /**
  * The maximum number of documents per batch. The server reports at most this many errors per
@@ -36,7 +36,7 @@ const CHARACTERS_MAX = 2 * 1024 * 1024;
 /** The number of hex digits in each of the three parts of a generated ObjectId. */
 const PART_DIGITS = 8;
 
-export interface DocumentTarget {
+export interface DocumentImportDestination {
   readonly bucket: string;
   readonly namespace?: string | undefined;
   /** The column whose value is the _id. */
@@ -44,70 +44,75 @@ export interface DocumentTarget {
   readonly isDryRun: boolean;
 }
 
-export class DocumentSink {
+export class DocumentImportWriter {
   readonly #link: TransferHttpClient;
-  readonly #target: DocumentTarget;
-  readonly #tally: TransferTally;
-  readonly #ahead = new PipelinedSender();
-  readonly #part: CountingCheckpoint;
-  #places: string[] = [];
+  readonly #target: DocumentImportDestination;
+  readonly #tally: TransferProgressTracker;
+  readonly #batchSender = new BackgroundBatchSender();
+  readonly #checkpoint: ItemCountCheckpoint;
+  #locations: string[] = [];
   #lines: string[] = [];
   #characters = 0;
   #seed: string | undefined;
   #row = 0;
   readonly #planned = new ExternalLineSorter();
   #plannedCount = 0;
-  #rules: Promise<DocumentRules | undefined> | undefined;
+  #rules: Promise<DocumentConstraintChecker | undefined> | undefined;
 
-  constructor(link: TransferHttpClient, target: DocumentTarget, tally: TransferTally) {
+  constructor(
+    link: TransferHttpClient,
+    target: DocumentImportDestination,
+    tally: TransferProgressTracker,
+  ) {
     this.#link = link;
     this.#target = target;
     this.#tally = tally;
-    this.#part = new CountingCheckpoint(tally.checkpoint, "rows");
+    this.#checkpoint = new ItemCountCheckpoint(tally.checkpoint, "rows");
   }
 
   /** Adds a document. `place` identifies it in messages, such as "Line 7". */
-  async add(document: BsonDocument, place: string): Promise<void> {
+  async add(document: BsonDocument, location: string): Promise<void> {
     // When resuming, do not skip the first document without an _id, because it seeds the generated
     // ids.
-    if (this.#part.skips() && !(this.#seed === undefined && this.#needsId(document))) {
+    if (this.#checkpoint.skips() && !(this.#seed === undefined && this.#needsId(document))) {
       if (this.#needsId(document)) this.#row++;
       return;
     }
-    const whole = this.#withId(document, place);
+    const whole = this.#withId(document, location);
     if (whole === undefined) return;
-    this.#places.push(place);
+    this.#locations.push(location);
     const line = printExtendedJson(whole, { isCanonical: true });
     this.#lines.push(line);
     this.#characters += line.length;
-    const isFull = this.#places.length >= BATCH_DOCUMENTS_MAX || this.#characters >= CHARACTERS_MAX;
+    const isFull =
+      this.#locations.length >= BATCH_DOCUMENTS_MAX || this.#characters >= CHARACTERS_MAX;
     if (isFull) await this.#flush();
   }
 
   async end(): Promise<void> {
     await this.#flush();
-    await this.#ahead.end();
+    await this.#batchSender.end();
     if (!this.#target.isDryRun) return;
     this.#predict();
-    noteUncheckedRules(this.#tally, (await this.#rules)?.unchecked() ?? []);
+    reportRulesSkippedByDryRun(this.#tally, (await this.#rules)?.unchecked() ?? []);
   }
 
   async #flush(): Promise<void> {
     const lines = this.#lines;
-    const places = this.#places;
+    const locations = this.#locations;
     this.#lines = [];
     this.#characters = 0;
-    this.#places = [];
-    if (places.length === 0) return;
-    const stored = this.#part.whenStored();
-    await this.#ahead.send(() => this.#send(lines, places).then(stored));
+    this.#locations = [];
+    if (locations.length === 0) return;
+    const stored = this.#checkpoint.whenStored();
+    await this.#batchSender.send(() => this.#send(lines, locations).then(stored));
   }
 
-  async #send(lines: readonly string[], places: readonly string[]): Promise<void> {
-    if (this.#target.isDryRun) return this.#plan(lines, places);
+  async #send(lines: readonly string[], locations: readonly string[]): Promise<void> {
+    if (this.#target.isDryRun) return this.#plan(lines, locations);
     const to = { link: this.#link, target: this.#target, tally: this.#tally };
-    const placeOf = (at: number): string => places[at] ?? "A document";
-    const taken = await sendDocuments(to, lines, placeOf);
+    const locationOf = (at: number): string => locations[at] ?? "A document";
+    const taken = await sendDocuments(to, lines, locationOf);
     if (taken.length === 0) return;
     const documents = taken.map((at) => parseExtendedDocument(must(lines[at])));
     const stored = await this.#storedLike(documents);
@@ -116,7 +121,7 @@ export class DocumentSink {
       if (stored === undefined || isSame) this.#tally.skipped++;
       else {
         const id = printExtendedValue(document.get("_id") ?? null);
-        this.#tally.refuse(placeOf(must(taken[at])), `another document has the _id ${id}`);
+        this.#tally.refuse(locationOf(must(taken[at])), `another document has the _id ${id}`);
       }
     }
   }
@@ -124,14 +129,18 @@ export class DocumentSink {
   /**
    * For a dry run, records each _id with the digests of the imported and of the stored document.
    */
-  async #plan(lines: readonly string[], places: readonly string[]): Promise<void> {
+  async #plan(lines: readonly string[], locations: readonly string[]): Promise<void> {
     const documents = lines.map((line) => parseExtendedDocument(line));
     const stored = await this.#storedLike(documents).catch((error: unknown) => {
       // Ignore a missing namespace in a dry run, because the real import would create it.
       if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
       throw error;
     });
-    const rules = await (this.#rules ??= fetchBucketRules(this.#link, this.#target, this.#tally));
+    const rules = await (this.#rules ??= fetchBucketConstraints(
+      this.#link,
+      this.#target,
+      this.#tally,
+    ));
     for (const [at, document] of documents.entries()) {
       if (rules?.isEmpty === false) {
         const bytes = encodeDocument(document);
@@ -139,14 +148,14 @@ export class DocumentSink {
         const fault =
           rules.validationError(bytes) ?? (isNew ? await rules.conflict(bytes) : undefined);
         if (fault !== undefined) {
-          this.#tally.refuse(must(places[at]), fault);
+          this.#tally.refuse(must(locations[at]), fault);
           continue;
         }
       }
       const id = idKey(document);
-      const order = sortableNumber(this.#plannedCount++);
+      const order = zeroPadForSorting(this.#plannedCount++);
       const digests = [documentDigest(document), stored?.get(id) ?? ""];
-      this.#planned.add([id, order, ...digests, places[at]].join("\t"));
+      this.#planned.add([id, order, ...digests, locations[at]].join("\t"));
     }
   }
 
@@ -197,12 +206,12 @@ export class DocumentSink {
     return this.#target.id === undefined && !document.has("_id");
   }
 
-  #withId(document: BsonDocument, place: string): BsonDocument | undefined {
+  #withId(document: BsonDocument, location: string): BsonDocument | undefined {
     const { id } = this.#target;
     if (id !== undefined) {
       const value = document.get(id);
       if (value !== undefined) return renamed(document, id);
-      this.#tally.refuse(place, `it has no ${id}, which is to be the _id`);
+      this.#tally.refuse(location, `it has no ${id}, which is to be the _id`);
       return undefined;
     }
     if (document.has("_id")) return document;
@@ -221,11 +230,11 @@ export class DocumentSink {
 export async function sendDocuments(
   to: {
     readonly link: TransferHttpClient;
-    readonly target: DocumentTarget;
-    readonly tally: TransferTally;
+    readonly target: DocumentImportDestination;
+    readonly tally: TransferProgressTracker;
   },
   lines: readonly string[],
-  placeOf: (index: number) => string,
+  locationOf: (index: number) => string,
 ): Promise<number[]> {
   const { link, target, tally } = to;
   const { bucket, namespace, isDryRun } = target;
@@ -243,7 +252,7 @@ export async function sendDocuments(
   const taken: number[] = [];
   for (const { index, message } of errors) {
     if (/ index: _id_ /.test(message)) taken.push(index);
-    else tally.refuse(placeOf(index), message);
+    else tally.refuse(locationOf(index), message);
   }
   tally.wrote(inserted);
   return taken;

@@ -6,10 +6,10 @@ import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
 import type { AddJobResult, BullJob, RepeatOptions } from "./bullmq-queue.ts";
-import { RedisNodes } from "./redis-nodes.ts";
+import { RedisClusterRouter } from "./redis-nodes.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const PAGE = 500;
 const unitSeconds: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 60, s: 1 };
@@ -71,17 +71,17 @@ interface StoredTopic {
 interface Dependencies {
   readonly from: TransferHttpClient;
   readonly to: BullmqQueue;
-  readonly tally: TransferTally;
+  readonly tally: TransferProgressTracker;
 }
 
 export async function exportBullmq(
   url: string,
   given: BullmqExportFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { group, prefix = "bull" } = given;
   const from = new TransferHttpClient(given);
-  const nodes = await RedisNodes.open(url);
+  const nodes = await RedisClusterRouter.open(url);
   try {
     const { schedules } = await fetchJson<{ schedules: StoredSchedule[] }>(from, "schedules");
     const { topics } = await fetchJson<{ topics: StoredTopic[] }>(from, "topics");
@@ -159,8 +159,8 @@ async function copyEvents(
   } while (after !== undefined);
 }
 
-function count(added: AddJobResult, place: string, tally: TransferTally): void {
-  if (typeof added === "string") return tally.refuse(place, added);
+function count(added: AddJobResult, itemLabel: string, tally: TransferProgressTracker): void {
+  if (typeof added === "string") return tally.refuse(itemLabel, added);
   if (!added) tally.skipped++;
   tally.wrote(added ? 1 : 0);
 }
@@ -181,7 +181,7 @@ function jobId(id: string): string {
 function jobOf(
   { topic, payload, meta, priority = 0 }: Content,
   id: string,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Omit<BullJob, "id" | "at"> | undefined {
   if (payload === undefined) {
     tally.refuse(`${id} of ${topic}`, "its payload is no text, and the data of a job is JSON");
@@ -202,17 +202,19 @@ function asJson(text: string): string {
 
 async function copySchedule(schedule: StoredSchedule, { to, tally }: Dependencies): Promise<void> {
   const { topic, name, nextAt, paused, jitterMs, overlap } = schedule;
-  const place = `Schedule ${name} of ${topic}`;
-  if (paused) return tally.refuse(place, "it is paused, and a job scheduler cannot be");
-  if (nextAt === undefined) return tally.note(`${place} has ended, and is not copied`);
+  const itemLabel = `Schedule ${name} of ${topic}`;
+  if (paused) return tally.refuse(itemLabel, "it is paused, and a job scheduler cannot be");
+  if (nextAt === undefined) return tally.note(`${itemLabel} has ended, and is not copied`);
   const repeat = repeatOf(schedule, nextAt);
-  if (typeof repeat === "string") return tally.refuse(place, repeat);
+  if (typeof repeat === "string") return tally.refuse(itemLabel, repeat);
   const job = jobOf(schedule, `Schedule ${name}`, tally);
   if (job === undefined) return;
   const added = await to.addScheduler({ ...job, id: name, at: nextAt }, repeat);
-  if (typeof added === "string") return tally.refuse(place, added);
+  if (typeof added === "string") return tally.refuse(itemLabel, added);
   const isPlain = jitterMs === 0 && overlap !== "skip";
-  tally.note(added ? place + (isPlain ? "" : ", without jitter or overlap") : `${place} is there`);
+  tally.note(
+    added ? itemLabel + (isPlain ? "" : ", without jitter or overlap") : `${itemLabel} is there`,
+  );
 }
 
 /** Converts a schedule to repeat options, or returns the reason why BullMQ cannot represent it. */

@@ -7,11 +7,11 @@ import { parseDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { needsTextApostrophe } from "./text-apostrophe.ts";
+import { needsSpreadsheetEscape } from "./text-apostrophe.ts";
 import { openCsvSource } from "./csv-source.ts";
 import { exportDocumentsAsCsv } from "./export-documents.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const parts = [...`'"=-,.;|%()[]{}/: \n\t01e`, "234", "May", "NA", "null", "\\N", "true", "x"];
 const texts = fc.string({ unit: fc.constantFrom(...parts), maxLength: 5 });
@@ -36,7 +36,7 @@ async function isSameAfterImport(rows: readonly (readonly [BsonValue, BsonValue]
     yield* lines;
   };
   let table = "";
-  const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
+  const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
   await exportDocumentsAsCsv(
     { link, place: { bucket: "b" } },
     async (part) => void (table += part),
@@ -60,11 +60,11 @@ for (const seed of seeds(1, 20)) {
   });
 }
 
-test("needsTextApostrophe() protects what a spreadsheet would change, and no ordinary text", () => {
+test("needsSpreadsheetEscape() protects what a spreadsheet would change, and no ordinary text", () => {
   const changed = ["50%", "(5)", "3 May", "SEPT2", "$5", "5 €", "1 1/2", "5 PM", " 5", "#REF!"];
   assert.deepEqual(
-    changed.filter((text) => !needsTextApostrophe(text)),
+    changed.filter((text) => !needsSpreadsheetEscape(text)),
     [],
   );
-  assert.deepEqual(["May", "Room 5", "A1", "5 kg", "'80s"].filter(needsTextApostrophe), []);
+  assert.deepEqual(["May", "Room 5", "A1", "5 kg", "'80s"].filter(needsSpreadsheetEscape), []);
 });

@@ -4,11 +4,11 @@ import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { openCsvSource } from "./csv-source.ts";
-import { DocumentSink } from "./document-sink.ts";
+import { DocumentImportWriter } from "./document-sink.ts";
 import { exportDocumentsAsNdjson, exportDocumentsAsCsv } from "./export-documents.ts";
 import { openNdjsonSource } from "./ndjson-source.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 /** These values are easily mistaken for other types. */
 const documents = [
@@ -24,9 +24,9 @@ const documents = [
 test("documents are the same after an export and an import, as lines and as a table", async () => {
   const { ask, fetchPath, close } = await serveHttpDocuments();
   const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
-  const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
+  const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
   const source = { link, place: { bucket: "a" } };
-  const first = new DocumentSink(link, { bucket: "a", isDryRun: false }, tally);
+  const first = new DocumentImportWriter(link, { bucket: "a", isDryRun: false }, tally);
   for (const document of documents) await first.add(parseExtendedDocument(document), "");
   await first.end();
   const expected = await sorted(await ask("buckets/a/documents?json=canonical&format=ndjson"));
@@ -39,7 +39,7 @@ test("documents are the same after an export and an import, as lines and as a ta
     async function* parts(): AsyncGenerator<string> {
       yield text;
     }
-    const sink = new DocumentSink(link, { bucket: format, isDryRun: false }, tally);
+    const sink = new DocumentImportWriter(link, { bucket: format, isDryRun: false }, tally);
     const rows =
       format === "csv"
         ? await openCsvSource(parts, { note: assert.fail })
@@ -70,7 +70,7 @@ test("exportDocumentsAsCsv() writes amounts as digits, and a plain table without
     yield '{"t":"50%","p":{"$numberDecimal":"12.50"}}';
     yield '{"t":null,"p":{"$numberDecimal":"3.99"}}';
   };
-  const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
+  const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
   const table = async (isPlain: boolean): Promise<string> => {
     let text = "";
     const source = { link, place: { bucket: "a" }, isPlain };

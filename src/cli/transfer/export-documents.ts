@@ -7,16 +7,16 @@ import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { BsonDate, Decimal128, ObjectId } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { addTextApostrophe } from "./text-apostrophe.ts";
+import { escapeSpreadsheetText } from "./text-apostrophe.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";
 import { pluralize } from "./pluralize.ts";
-import { stringWithSignedZero } from "./line-protocol.ts";
+import { stringifyKeepingNegativeZero } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { isAmbiguousExtendedJson, parseStoredDocument } from "./stored-json.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const lookalike = 'an object that looks like a type of Extended JSON, such as {"$date": "x"}';
 
@@ -30,7 +30,7 @@ export interface DocumentSelection {
 export async function exportDocumentsAsNdjson(
   source: { readonly link: TransferHttpClient; readonly place: DocumentSelection },
   write: WriteText,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   let misread = 0;
   for await (const line of documentLines(source.link, source.place)) {
@@ -54,7 +54,7 @@ export async function exportDocumentsAsCsv(
     readonly isPlain?: boolean;
   },
   write: WriteText,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { link, place, isPlain = false } = source;
   const columns = new Map<string, ColumnContent>();
@@ -107,8 +107,9 @@ function amountsWith(known: ColumnContent["amounts"], value: BsonValue): ColumnC
   if (known === undefined || !(value instanceof Decimal128)) return undefined;
   const text = printDecimal(value);
   const [example = text] = known;
-  const placesOf = (amount: string) => /^-?\d+\.(\d{2,})$/.exec(amount)?.[1]?.length;
-  if (placesOf(text) === undefined || placesOf(text) !== placesOf(example)) return undefined;
+  const decimalPlacesOf = (amount: string) => /^-?\d+\.(\d{2,})$/.exec(amount)?.[1]?.length;
+  if (decimalPlacesOf(text) === undefined || decimalPlacesOf(text) !== decimalPlacesOf(example))
+    return undefined;
   return [text.endsWith("0") ? text : example];
 }
 
@@ -171,13 +172,15 @@ function cellOf(document: BsonDocument, name: string, content: ColumnContent): s
   if (typeof value !== "string") return quoteCellIfNeeded(cellValueText(value));
   // In a column with other types, write strings as JSON so that an import does not treat the whole
   // column as text.
-  return quoteCellIfNeeded(content.hasOthers ? JSON.stringify(value) : addTextApostrophe(value));
+  return quoteCellIfNeeded(
+    content.hasOthers ? JSON.stringify(value) : escapeSpreadsheetText(value),
+  );
 }
 
 function plainCell(value: BsonValue | undefined): string {
   if (value === undefined || value === null) return "";
   if (typeof value === "string") return formatTextCell(value, true);
-  if (typeof value !== "object") return stringWithSignedZero(value);
+  if (typeof value !== "object") return stringifyKeepingNegativeZero(value);
   if (value instanceof ObjectId) return value.hex;
   return value instanceof Decimal128
     ? printDecimal(value)
@@ -185,11 +188,11 @@ function plainCell(value: BsonValue | undefined): string {
 }
 
 export function formatTextCell(text: string, isPlain: boolean): string {
-  if (!isPlain) return quoteCellIfNeeded(addTextApostrophe(text));
+  if (!isPlain) return quoteCellIfNeeded(escapeSpreadsheetText(text));
   return text === "" ? '""' : quoteCellIfNeeded(text);
 }
 
-/** Formats a value so that readCell() parses it back. */
+/** Formats a value so that parseCellValue() parses it back. */
 export function cellValueText(value: BsonValue): string {
   if (value === null || typeof value === "boolean") return String(value);
   // Write the bare hex digits unless a spreadsheet would mistake them for a number.

@@ -21,7 +21,7 @@ import type { MongoCollection } from "./mongo-collections.ts";
 import { documentFrom } from "./document-fields.ts";
 import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
 import type { MongoTransferFlags } from "./mongo-links.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 /**
  * File names are limited to 255 bytes, and mongorestore recognizes a truncated name by exactly this
@@ -34,7 +34,7 @@ type Collections = AsyncIterable<MongoCollection>;
 export async function exportMongodb(
   target: string,
   given: MongoTransferFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   if (given.db !== undefined && given.namespace === undefined) {
     throw new CronosError("INVALID_ARGUMENT", "With --db say which namespace: --namespace name");
@@ -57,7 +57,7 @@ export async function exportMongodb(
 async function* collectionsOf(
   from: MongoClient,
   { namespace, db }: MongoTransferFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Collections {
   const selection = { wanted: namespace, tally, isMongodb: false };
   let count = 0;
@@ -68,7 +68,7 @@ async function* collectionsOf(
   if (count === 0) throw new CronosError("NOT_FOUND", `No buckets in ${namespace ?? "the server"}`);
 }
 
-function senderTo(db: Db, collection: MongoCollection, tally: TransferTally) {
+function senderTo(db: Db, collection: MongoCollection, tally: TransferProgressTracker) {
   return (batch: readonly Buffer[]) => {
     const { others, send } = prepareInsertBatch(collection, batch);
     const reason = "it has a value that the driver would change: export a folder";
@@ -81,7 +81,7 @@ function senderTo(db: Db, collection: MongoCollection, tally: TransferTally) {
 async function writeFolder(
   folder: string,
   collections: Collections,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   if ((await readdir(folder).catch(() => [])).length > 0) {
     throw new CronosError("INVALID_ARGUMENT", `Folder ${folder} is not empty: name a new one`);
@@ -101,7 +101,7 @@ async function writeFolder(
 async function writeCollection(
   folder: string,
   { database, name, type, options, indexes, documents }: MongoCollection,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const own = join(folder, encodeURIComponent(database));
   await mkdir(own, { recursive: true });

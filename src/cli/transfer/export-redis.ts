@@ -5,49 +5,49 @@
 import { CronosError } from "../../base/errors.ts";
 import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
 import { RespError } from "../reply-reader.ts";
-import { withOutput } from "./output.ts";
-import { readRedis } from "./read-redis.ts";
-import { LIBRARIES_NOT_COPIED_NOTE, keyForMessage } from "./redis-keys.ts";
-import type { DatabaseStartMarker, RedisKey } from "./redis-keys.ts";
+import { withOutputFileWriter } from "./output.ts";
+import { scanRedisKeyPages } from "./read-redis.ts";
+import { LIBRARIES_NOT_COPIED_NOTE, formatKeyForMessage } from "./redis-keys.ts";
+import type { DatabaseStartMarker, RedisKeyWithValue } from "./redis-keys.ts";
 import {
   isRedisUrl,
-  explicitDatabaseNumber,
+  redisDatabaseNumberIfGiven,
   openCronosRespClient,
-  renumberedDatabaseNote,
+  databaseRenumberedMessage,
 } from "./redis-links.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
-import { RedisNodes } from "./redis-nodes.ts";
+import { RedisClusterRouter } from "./redis-nodes.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { writeKeys } from "./write-keys.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { writeRedisKeys } from "./write-keys.ts";
 import { writeRdb } from "./write-rdb.ts";
 
-type Exported = AsyncGenerator<RedisKey | DatabaseStartMarker, void>;
+type Exported = AsyncGenerator<RedisKeyWithValue | DatabaseStartMarker, void>;
 
 export async function exportRedis(
   target: string,
   given: RedisTransferFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
-  const database = explicitDatabaseNumber(target, given);
+  const database = redisDatabaseNumberIfGiven(target, given);
   if (target === "-" && process.stdout.isTTY) {
     const text = "A terminal cannot show a dump: name a file such as dump.rdb, or a server";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   const from = await openCronosRespClient(given, { createsNamespace: false });
   const keys = keysOf(from, database === undefined ? DATABASE_COUNT : 1, tally);
-  let to: RedisNodes | undefined;
+  let to: RedisClusterRouter | undefined;
   try {
     if (database !== undefined && database > 0 && given.namespace === undefined) {
-      tally.note(renumberedDatabaseNote(0, database));
+      tally.note(databaseRenumberedMessage(0, database));
     }
     const [libraries] = await from.run([["FUNCTION", "LIST"]]);
     if (Array.isArray(libraries) && libraries.length > 0) tally.note(LIBRARIES_NOT_COPIED_NOTE);
     if (isRedisUrl(target)) {
-      to = await RedisNodes.open(target, given.db);
-      return await writeKeys(keys, { to }, tally);
+      to = await RedisClusterRouter.open(target, given.db);
+      return await writeRedisKeys(keys, { to }, tally);
     }
-    await withOutput(target, async (write) => {
+    await withOutputFileWriter(target, async (write) => {
       for await (const part of writeRdb(counted(keys, tally), database ?? 0)) {
         await write(part);
       }
@@ -62,23 +62,23 @@ export async function exportRedis(
 async function* keysOf(
   from: PipelinedRespClient,
   databases: number,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Exported {
   let announced = 0;
   for (let database = 0; database < databases; database++) {
     const [reply] = database === 0 ? [] : await from.run([["SELECT", database]]);
     if (reply instanceof RespError) return tally.note(`Only database 0 was read: ${reply.message}`);
-    for await (const { keys } of readRedis(from, { now: Date.now })) {
+    for await (const { keys } of scanRedisKeyPages(from, { now: Date.now })) {
       for await (const key of keys) {
         if (announced !== database) yield { database: (announced = database) };
-        if ("kind" in key) tally.refuse(`Key ${keyForMessage(key.key)}`, `it is ${key.kind}`);
+        if ("kind" in key) tally.refuse(`Key ${formatKeyForMessage(key.key)}`, `it is ${key.kind}`);
         else yield key;
       }
     }
   }
 }
 
-async function* counted(keys: Exported, tally: TransferTally): Exported {
+async function* counted(keys: Exported, tally: TransferProgressTracker): Exported {
   for await (const key of keys) {
     if ("parts" in key && key.isMore !== true) tally.wrote(1);
     yield key;

@@ -8,7 +8,7 @@ import { exportPoints, exportQuery } from "./export-series.ts";
 import type { QueryExportOptions } from "./export-series.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const lines = String.raw`a\ b\,c,t\ 1=x\,\ y\=z f=1,i=9007199254740993i,s="=q\"uo\\te",e="" 17
 a\ b\,c s="two
@@ -31,7 +31,7 @@ test("exportPoints() writes a file that imports to an identical database", async
   await source.post(ask("ALTER RETENTION POLICY autogen ON home SHARD DURATION 2d"), "");
   assert.match(await source.post("/write?db=home&rp=autogen", lines), /^204/);
   assert.match(await source.post("/write?db=home", "m,h=2 f=5"), /^204/);
-  const tally = new TransferTally("points", { write: undefined, now: () => 0 });
+  const tally = new TransferProgressTracker("points", { write: undefined, now: () => 0 });
   let text = "";
   const write = async (part: string): Promise<void> => void (text += part);
   await exportPoints({ link, database: "home" }, write, tally);

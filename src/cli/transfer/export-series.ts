@@ -1,7 +1,7 @@
 /** Exports a database's points as line protocol, and query results as CSV or NDJSON. */
 import { fetchContinuousQueries } from "./continuous-queries.ts";
 import { formatTextCell } from "./export-documents.ts";
-import { stringWithSignedZero } from "./line-protocol.ts";
+import { stringifyKeepingNegativeZero } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
@@ -10,14 +10,14 @@ import {
   resolveDatabaseNames,
   createDatabaseStatement,
   preferredFieldKind,
-  policyStatement,
-  quotedName,
+  retentionPolicyStatement,
+  quoteInfluxIdentifier,
   queryRows,
 } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import { reportSetTypeLosses } from "./set-type-losses.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import { reportFieldTypeChangeLosses } from "./set-type-losses.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Source, Statement } from "../../influxql/ast.ts";
 import { isWriteStatement } from "../../influxql/is-write-statement.ts";
@@ -37,11 +37,11 @@ export async function exportPoints(
     database: wanted,
   }: { readonly link: TransferHttpClient; readonly database: string | undefined },
   write: WriteText,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const policiesOf = new Map<string, readonly string[][]>();
   for (const database of await resolveDatabaseNames(link, wanted)) {
-    const show = `SHOW RETENTION POLICIES ON ${quotedName(database)}`;
+    const show = `SHOW RETENTION POLICIES ON ${quoteInfluxIdentifier(database)}`;
     policiesOf.set(database, await queryRows(link, show));
   }
   await write("# DDL\n");
@@ -53,7 +53,7 @@ export async function exportPoints(
       // Omit an autogen policy with default durations, so that an import does not needlessly alter
       // an existing database.
       if (verb === "ALTER" && policy[1] === "0s" && policy[2] === "168h0m0s") continue;
-      await write(`${policyStatement(verb, database, policy)}\n`);
+      await write(`${retentionPolicyStatement(verb, database, policy)}\n`);
     }
   }
   for (const { database, text, place } of await fetchContinuousQueries(link)) {
@@ -64,7 +64,10 @@ export async function exportPoints(
   await write("# DML\n");
   for (const [database, policies] of policiesOf) {
     await write(`# CONTEXT-DATABASE:${database}\n`);
-    const measurements = await queryRows(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
+    const measurements = await queryRows(
+      link,
+      `SHOW MEASUREMENTS ON ${quoteInfluxIdentifier(database)}`,
+    );
     for (const [policy = ""] of policies) {
       await write(`# CONTEXT-RETENTION-POLICY:${policy}\n`);
       for (const [measurement = ""] of measurements) {
@@ -77,7 +80,7 @@ export async function exportPoints(
       }
     }
   }
-  await reportSetTypeLosses(link, wanted, tally);
+  await reportFieldTypeChangeLosses(link, wanted, tally);
 }
 
 export interface QueryExportOptions {
@@ -95,7 +98,7 @@ export interface QueryExportOptions {
 export async function exportQuery(
   { link, database: db, query: q, format, isPlain = false }: QueryExportOptions,
   write: WriteText,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const sources = readingStatements(q).flatMap(sourcesOf);
   const hasNames = sources.length > 1 || sources.some(({ name }) => name === undefined);
@@ -114,16 +117,16 @@ export async function exportQuery(
       const kinds = names.map((name) => types.get(measurement)?.get(name) ?? []);
       const isFloat = kinds.map((all) => all.includes("float"));
       const style = { isFloat, isPlain, hasTime: names[0] === "time" };
-      if (style.hasTime) noteKinds({ measurement, names, kinds }, flags, tally);
+      if (style.hasTime) addTypeFlags({ measurement, names, kinds }, flags, tally);
       const own = names.map((name) => formatTextCell(name, isPlain)).join(",");
       if (format === "csv" && header !== own) {
         if (header !== undefined) throw severalTables(header, own);
         await write(`${(header = own)}\n`);
       }
       // The server returns an empty string for a tag that the series does not have.
-      const ofLabels = labels.map(([, value]) => (value === "" ? null : value));
+      const labelValues = labels.map(([, value]) => (value === "" ? null : value));
       for (const [first, ...others] of values) {
-        const row = [first, ...ofLabels, ...others];
+        const row = [first, ...labelValues, ...others];
         await write(format === "csv" ? csvRow(row, style) : jsonRow(row, names, isFloat));
         tally.wrote(1);
       }
@@ -144,7 +147,7 @@ interface TableKinds {
  * Adds --types entries to `flags` for string and unsigned fields, which an import would mistake for
  * tags and integers.
  */
-function noteKinds(table: TableKinds, flags: Set<string>, tally: TransferTally): void {
+function addTypeFlags(table: TableKinds, flags: Set<string>, tally: TransferProgressTracker): void {
   for (const [at, kinds] of table.kinds.entries()) {
     const [name = "", kind] = [table.names[at], preferredFieldKind(kinds)];
     if (kind === "unsigned") flags.add(`${name}=unsigned`);
@@ -220,7 +223,8 @@ function jsonRow(
  * Formats a number. Whole values of a float field get ".0", so that they are imported as floats.
  */
 function numberText(value: unknown, isFloat: boolean | undefined): string {
-  const text = typeof value === "object" ? JSON.stringify(value) : stringWithSignedZero(value);
+  const text =
+    typeof value === "object" ? JSON.stringify(value) : stringifyKeepingNegativeZero(value);
   return isFloat === true && /^-?\d+$/.test(text) ? `${text}.0` : text;
 }
 

@@ -72,6 +72,6 @@ function* merged(runs: readonly Lines[]): Lines {
 }
 
 /** Pads a number with zeros so that it sorts correctly as a string. */
-export function sortableNumber(count: number): string {
+export function zeroPadForSorting(count: number): string {
   return String(count).padStart(13, "0");
 }

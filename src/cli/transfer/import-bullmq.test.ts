@@ -9,7 +9,7 @@ import { importBullmq } from "./import-bullmq.ts";
 import type { BullmqImportFlags } from "./import-bullmq.ts";
 import { openRedis } from "./redis-links.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 interface Named {
   readonly name: string;
@@ -32,7 +32,7 @@ test("importBullmq() converts jobs to events and job schedulers to schedules", a
   const { http: server } = await startInProcessServer(t);
   const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
   const run = async (given: BullmqImportFlags): Promise<string> => {
-    const tally = new TransferTally("events", { write: undefined, now: () => 0 });
+    const tally = new TransferProgressTracker("events", { write: undefined, now: () => 0 });
     await importBullmq(`redis://127.0.0.1:${port}`, { server, ...given }, tally);
     return tally.summary();
   };

@@ -19,27 +19,27 @@ import {
   PRIORITY_MAX,
 } from "../../models/events/messages/event-error.ts";
 import { checkTimeZone } from "../../models/events/timing/time-zone.ts";
-import { BullmqLossCounter, readJobStates } from "./bullmq-job-state.ts";
-import { JobRetryTally } from "./bullmq-retries.ts";
+import { UncopiedJobFeatureCounter, readBullmqJobRelatedData } from "./bullmq-job-state.ts";
+import { JobRetryOptionsCounter } from "./bullmq-retries.ts";
 import {
   repeatOffsetMs,
   parseJobOptions,
   repeatableToCronRule,
-  scheduleName,
+  scheduleNameFromRepeatKey,
 } from "./bullmq-schedule.ts";
 import type { RedisHashFields } from "./bullmq-schedule.ts";
-import { BullmqTarget } from "./bullmq-target.ts";
-import type { JobEvent } from "./bullmq-target.ts";
+import { BullmqImportWriter } from "./bullmq-target.ts";
+import type { ImportedJobEvent } from "./bullmq-target.ts";
 import { pluralize } from "./pluralize.ts";
-import { RedisNodes } from "./redis-nodes.ts";
+import { RedisClusterRouter } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const PAGE = 500;
-export const DELAYED_SCORES_PER_MS = 4096;
+export const BULLMQ_DELAY_SCORE_MULTIPLIER = 4096;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /**
  * A run that is due within this time is imported as an event, because its schedule might be created
@@ -60,18 +60,18 @@ export interface BullmqImportFlags extends TransferFlags {
 
 interface Dependencies {
   readonly from: PipelinedRespClient;
-  readonly to: BullmqTarget;
-  readonly tally: TransferTally;
+  readonly to: BullmqImportWriter;
+  readonly tally: TransferProgressTracker;
 }
 
 export async function importBullmq(
   url: string,
   given: BullmqImportFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { queue, prefix = "bull", timeZone } = given;
   if (timeZone !== undefined) checkTimeZone(timeZone);
-  const nodes = await RedisNodes.open(url);
+  const nodes = await RedisClusterRouter.open(url);
   try {
     const all: string[] = [];
     for (const link of nodes.primaries) all.push(...(await queuesOf(link, prefix)));
@@ -82,11 +82,11 @@ export async function importBullmq(
       const text = `No queue ${queue ?? ""} at ${prefix}: found ${found}${hint}`;
       throw new CronosError("NOT_FOUND", text);
     }
-    const to = new BullmqTarget(given, tally);
+    const to = new BullmqImportWriter(given, tally);
     for (const name of queues) {
       const source = { topic: name, keys: `${prefix}:${name}:` };
       const parts = { from: nodes.linkOf(`${source.keys}meta`), to, tally };
-      await noteQueueRules(source, parts);
+      await reportUncopiedQueueLimits(source, parts);
       await copyRetries(source, parts);
       await copyPause(source, parts);
       const nextRuns = await copyJobs(source, parts);
@@ -163,7 +163,7 @@ async function* jobsOf({ keys }: Source, from: PipelinedRespClient): AsyncGenera
       if (!isSorted) found.reverse();
       const jobs = found.flatMap((id, at) => {
         if (isSorted && at % 2 !== 0) return [];
-        const dueAt = Math.floor(Number(found[at + 1]) / DELAYED_SCORES_PER_MS);
+        const dueAt = Math.floor(Number(found[at + 1]) / BULLMQ_DELAY_SCORE_MULTIPLIER);
         return [{ id, at: state === "delayed" ? dueAt : undefined }];
       });
       const sizes = await from.run(jobs.map(({ id }) => ["HSTRLEN", `${keys}${id}`, "data"]));
@@ -173,7 +173,10 @@ async function* jobsOf({ keys }: Source, from: PipelinedRespClient): AsyncGenera
         const batch = jobs.slice(first, at + 1);
         const texts = await from.run(batch.map(({ id }) => ["HGETALL", `${keys}${id}`]));
         for (const reply of texts) if (reply instanceof RespError) throw from.toError(reply);
-        const read = batch.map((job, place) => ({ ...job, fields: fieldsOf(texts[place]) }));
+        const read = batch.map((job, itemLabel) => ({
+          ...job,
+          fields: fieldsOf(texts[itemLabel]),
+        }));
         // Skip entries without a job hash, such as the markers that BullMQ 4 puts in its lists.
         yield read.filter(({ fields }) => fields.size > 0);
         first = at + 1;
@@ -188,7 +191,7 @@ async function* jobsOf({ keys }: Source, from: PipelinedRespClient): AsyncGenera
  * setting.
  */
 async function copyRetries(source: Source, { from, to, tally }: Dependencies): Promise<void> {
-  const retries = new JobRetryTally();
+  const retries = new JobRetryOptionsCounter();
   for await (const jobs of jobsOf(source, from)) {
     for (const { fields } of jobs) retries.add(parseJobOptions(fields));
   }
@@ -201,7 +204,7 @@ async function copyRetries(source: Source, { from, to, tally }: Dependencies): P
  * Reports the queue's limits, which are not copied. In CronosDB they belong to a consumer group,
  * whose name is unknown.
  */
-async function noteQueueRules(
+async function reportUncopiedQueueLimits(
   { topic, keys }: Source,
   { from, tally }: Dependencies,
 ): Promise<void> {
@@ -234,10 +237,10 @@ async function copyJobs(
     if (count > 0) tally.note(`${jobs} of ${topic} ${count === 1 ? "is" : "are"} not copied`);
   }
   const nextRuns = new Map<string, NextRun>();
-  const losses = new BullmqLossCounter();
+  const losses = new UncopiedJobFeatureCounter();
   for await (const jobs of jobsOf(source, from)) {
-    const events: JobEvent[] = [];
-    const states = await readJobStates(
+    const events: ImportedJobEvent[] = [];
+    const states = await readBullmqJobRelatedData(
       from,
       jobs.map(({ id }) => `${keys}${id}`),
     );
@@ -310,7 +313,7 @@ async function nextRunOf(
   const isChanged = isMoved || !isDeepStrictEqual(contentOf(fields), templateOf(own, fields));
   const isTaken = isChanged || at < Date.now() + SOON_MS;
   // Use the id that the schedule would give this run, so that a second import cannot duplicate it.
-  const eventId = `${scheduleName(key)}@${next}`;
+  const eventId = `${scheduleNameFromRepeatKey(key)}@${next}`;
   return { key, fields, eventId, isTaken, isChanged, movedTo: isMoved ? at : undefined };
 }
 
@@ -324,7 +327,11 @@ function templateOf(own: RedisHashFields, job: RedisHashFields | undefined) {
   return contentOf(fields.set("priority", String(priority)));
 }
 
-function jobFault(topic: string, event: JobEvent, fields: RedisHashFields): string | undefined {
+function jobFault(
+  topic: string,
+  event: ImportedJobEvent,
+  fields: RedisHashFields,
+): string | undefined {
   if (fields.has("defa")) return `it is going to fail without running: ${fields.get("defa")}`;
   const bytes = Buffer.byteLength(topic + event.id + Object.entries(event.meta ?? {}).join());
   if (bytes <= META_BYTES_MAX) return sizeFault(event.id, event.payload);
@@ -381,11 +388,11 @@ async function copySchedulers(
     const next = Number(texts[at + 1]);
     const own = fieldsOf(await from.request(["HGETALL", `${keys}repeat:${key}`]));
     const { fields: job, isTaken: isNextTaken = false, movedTo } = nextRuns.get(key) ?? {};
-    const name = scheduleName(key);
+    const name = scheduleNameFromRepeatKey(key);
     const content = templateOf(own, job);
     // Add the job's name to messages if the key is only a hash, as for repeatable jobs in BullMQ 5.
     const jobName = /^[\da-f]{32}$/.test(key) ? ` (${content.meta?.name})` : "";
-    const place = `Scheduler ${key}${jobName} of ${topic}`;
+    const itemLabel = `Scheduler ${key}${jobName} of ${topic}`;
     const imported = rules?.get(name);
     const result = repeatableToCronRule({
       own,
@@ -397,16 +404,16 @@ async function copySchedulers(
       timeZone,
       imported,
     });
-    if (result === undefined) tally.note(`${place} has no further runs, and is not copied`);
-    else if (typeof result === "string") tally.refuse(place, result);
+    if (result === undefined) tally.note(`${itemLabel} has no further runs, and is not copied`);
+    else if (typeof result === "string") tally.refuse(itemLabel, result);
     else {
       const schedule = { ...result.rule, ...content };
       const fault =
         sizeFault(name, content.payload) ?? (await to.putSchedule(topic, name, schedule));
       const isSame = imported?.cron === schedule.cron && imported.payload === schedule.payload;
       const replaced = imported && !isSame ? `, replaces the schedule "${imported.cron}"` : "";
-      if (fault === undefined) tally.note(place + result.note + replaced);
-      else tally.refuse(place, fault);
+      if (fault === undefined) tally.note(itemLabel + result.note + replaced);
+      else tally.refuse(itemLabel, fault);
     }
   }
 }

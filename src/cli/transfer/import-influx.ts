@@ -9,10 +9,10 @@ import { LineProtocolImporter } from "./line-file.ts";
 import { openRepeatableInput } from "./repeatable-input.ts";
 import { listDatabases as databasesOf } from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { reportSetTypeLosses } from "./set-type-losses.ts";
+import { reportFieldTypeChangeLosses } from "./set-type-losses.ts";
 import { fetchSubscriptionLabels } from "./subscriptions.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 export interface InfluxImportFlags extends TransferFlags {
   readonly db?: string;
@@ -23,7 +23,7 @@ export interface InfluxImportFlags extends TransferFlags {
 export async function importInflux(
   source: string,
   given: InfluxImportFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { db: database, policy, precision, dryRun: isDryRun = false } = given;
   const to = new TransferHttpClient(given);
@@ -34,10 +34,13 @@ export async function importInflux(
     const wanted = await fetchSubscriptionLabels(from, database, tally);
     const known =
       isAbsent || wanted.length === 0 ? [] : await fetchSubscriptionLabels(to, database, tally);
-    for (const place of wanted.filter((each) => !known.includes(each))) {
-      tally.refuse(place, "it would send points to other hosts: use CREATE SUBSCRIPTION if needed");
+    for (const subscriptionLabel of wanted.filter((each) => !known.includes(each))) {
+      tally.refuse(
+        subscriptionLabel,
+        "it would send points to other hosts: use CREATE SUBSCRIPTION if needed",
+      );
     }
-    await reportSetTypeLosses(from, database, tally);
+    await reportFieldTypeChangeLosses(from, database, tally);
     const isWholeServer = database === undefined;
     return copyUsers({ from, to, databases, isWholeServer, isDryRun, isAbsent }, tally);
   }
@@ -55,7 +58,10 @@ export async function importInflux(
   }
 }
 
-async function isReachable(link: TransferHttpClient, tally: TransferTally): Promise<boolean> {
+async function isReachable(
+  link: TransferHttpClient,
+  tally: TransferProgressTracker,
+): Promise<boolean> {
   try {
     await databasesOf(link);
     return true;

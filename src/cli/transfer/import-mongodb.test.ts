@@ -14,7 +14,7 @@ import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import { listCollections, listIndexes } from "./mongo-definitions.ts";
 import type { MongoTransferFlags } from "./mongo-links.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const database = await MongoDatabase.start();
 const client = await database.connect();
@@ -32,7 +32,7 @@ const documents = [
 ];
 
 async function run(from: string, given: MongoTransferFlags): Promise<string> {
-  const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
+  const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
   const own = { server: database.server.url("/"), mongo: database.address };
   await importMongodb(from, { ...own, ...given }, tally);
   return tally.summary();

@@ -10,7 +10,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { DOCUMENT_BYTES_MAX, withIdFirst } from "../../models/documents/bucket-writer.ts";
 import { copyCollection } from "./copy-collection.ts";
-import type { CollectionTarget } from "./copy-collection.ts";
+import type { CollectionCopyDestination } from "./copy-collection.ts";
 import { pluralize } from "./pluralize.ts";
 import { sendDocuments } from "./document-sink.ts";
 import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
@@ -23,7 +23,7 @@ import { createDryRunTarget } from "./mongo-prediction.ts";
 import type { MongoScratchDatabase } from "./mongo-scratch-database.ts";
 import { reportUnappliedOplog } from "./oplog-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 /**
  * The largest document that is sure to fit into the server's 32 MB line limit as JSON, which can be
@@ -36,7 +36,7 @@ const DRY_RUN_WAIT_MS = 2_000;
 export async function importMongodb(
   source: string,
   given: MongoTransferFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { db: database, dryRun: isDryRun = false } = given;
   if (given.namespace !== undefined && database === undefined) {
@@ -65,10 +65,10 @@ export async function importMongodb(
       const renamed = { ...collection, database: namespace };
       const db = must(rehearsal?.client ?? to).db(namespace);
       const stored = to?.db(namespace);
-      const target: CollectionTarget = isDryRun
+      const target: CollectionCopyDestination = isDryRun
         ? await createDryRunTarget({ db, stored, tally }, renamed)
         : { db, sender: senderTo({ db, link, tally }, renamed) };
-      const sender: CollectionTarget["sender"] = (batch) => {
+      const sender: CollectionCopyDestination["sender"] = (batch) => {
         return target.sender(batch.filter((each) => isStorable(each, renamed, tally)));
       };
       await copyCollection(renamed, { ...target, sender }, tally);
@@ -82,19 +82,22 @@ export async function importMongodb(
   }
 }
 
-async function refuseAccounts(collection: MongoCollection, tally: TransferTally): Promise<void> {
+async function refuseAccounts(
+  collection: MongoCollection,
+  tally: TransferProgressTracker,
+): Promise<void> {
   const { database, name, documents } = collection;
   let count = 0;
   for await (const _ of documents()) count++;
   if (count === 0) return;
-  const place = `${pluralize(count, name.slice(name.lastIndexOf(".") + 1))} in ${database}.${name}`;
-  tally.refuse(place, "users and roles are not copied: create them in CronosDB");
+  const itemLabel = `${pluralize(count, name.slice(name.lastIndexOf(".") + 1))} in ${database}.${name}`;
+  tally.refuse(itemLabel, "users and roles are not copied: create them in CronosDB");
   tally.refuseMany(count - 1);
 }
 
 async function openIfRunning(
   given: MongoTransferFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<MongoClient | undefined> {
   try {
     return await openCronosMongoClient(given, DRY_RUN_WAIT_MS);
@@ -108,23 +111,26 @@ async function openIfRunning(
 interface Dependencies {
   readonly db: Db;
   readonly link: TransferHttpClient;
-  readonly tally: TransferTally;
+  readonly tally: TransferProgressTracker;
 }
 
-function senderTo(parts: Dependencies, collection: MongoCollection): CollectionTarget["sender"] {
+function senderTo(
+  parts: Dependencies,
+  collection: MongoCollection,
+): CollectionCopyDestination["sender"] {
   const { db, link, tally } = parts;
   const { name: bucket, database: namespace, options } = collection;
   const target = { bucket, namespace, isDryRun: false };
-  const asJson: CollectionTarget["sender"] = (documents) => {
+  const asJson: CollectionCopyDestination["sender"] = (documents) => {
     const lines = documents.map((each) => printExtendedJson(each, { isCanonical: true }));
-    const placeOf = (at: number) => documentLabel(collection, must(documents[at]));
+    const labelAt = (at: number) => documentLabel(collection, must(documents[at]));
     return async () => {
       // Reject a document that is too large as JSON. Such a document is always alone in its batch.
       if (lines.length === 1 && Buffer.byteLength(must(lines[0])) > LINE_BYTES_MAX) {
-        tally.refuse(placeOf(0), "the driver would change it, and it is too large as JSON");
+        tally.refuse(labelAt(0), "the driver would change it, and it is too large as JSON");
         return [];
       }
-      const taken = await sendDocuments({ link, target, tally }, lines, placeOf);
+      const taken = await sendDocuments({ link, target, tally }, lines, labelAt);
       return taken.map((at) => must(documents[at]));
     };
   };
@@ -141,7 +147,11 @@ function senderTo(parts: Dependencies, collection: MongoCollection): CollectionT
  * Returns false and counts a rejection if no bucket could store the document. It is checked locally
  * so that a dry run reports it.
  */
-function isStorable(document: Buffer, collection: MongoCollection, tally: TransferTally): boolean {
+function isStorable(
+  document: Buffer,
+  collection: MongoCollection,
+  tally: TransferProgressTracker,
+): boolean {
   let fault = `it has ${document.length} bytes: expected at most ${DOCUMENT_BYTES_MAX}`;
   try {
     if (withIdFirst(document, () => null).length <= DOCUMENT_BYTES_MAX) return true;

@@ -7,7 +7,7 @@ import { listenResp } from "../../protocols/resp/listen.ts";
 import { importRedis } from "./import-redis.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
 import { PipelinedRespClient } from "./pipelined-resp-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 test("importRedis() copies strings and hashes of a running server with their expiry", async () => {
   const clock = new RealClock();
@@ -32,7 +32,7 @@ test("importRedis() copies strings and hashes of a running server with their exp
     ["HSET", "h", ...fields],
   ]);
   const run = async (given: RedisTransferFlags): Promise<string> => {
-    const tally = new TransferTally("keys", { write: undefined, now: () => 0 });
+    const tally = new TransferProgressTracker("keys", { write: undefined, now: () => 0 });
     await importRedis(`redis://${resp}`, { resp, ...given }, tally);
     return tally.summary();
   };

@@ -3,29 +3,29 @@
  * file.
  */
 import { resolveRdbPath } from "./append-only-files.ts";
-import { CountingCheckpoint } from "./checkpoint.ts";
-import type { Checkpoint } from "./checkpoint.ts";
+import { ItemCountCheckpoint } from "./checkpoint.ts";
+import type { ImportCheckpoint } from "./checkpoint.ts";
 import { pluralize } from "./pluralize.ts";
 import { readRdb } from "./read-rdb.ts";
-import { readRedis } from "./read-redis.ts";
+import { scanRedisKeyPages } from "./read-redis.ts";
 import { isWantedDatabase, LIBRARIES_NOT_COPIED_NOTE } from "./redis-keys.ts";
-import type { DatabaseStartMarker, UnsupportedKey, RedisKey } from "./redis-keys.ts";
+import type { DatabaseStartMarker, UnsupportedKey, RedisKeyWithValue } from "./redis-keys.ts";
 import {
   isRedisUrl,
-  explicitDatabaseNumber,
+  redisDatabaseNumberIfGiven,
   openCronosRespClient,
-  renumberedDatabaseNote,
+  databaseRenumberedMessage,
 } from "./redis-links.ts";
 import type { RedisTransferFlags } from "./redis-links.ts";
-import { RedisNodes } from "./redis-nodes.ts";
+import { RedisClusterRouter } from "./redis-nodes.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import { readSourceBytes } from "./source-bytes.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { cronosKeyLimits, writeKeys } from "./write-keys.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { cronosWriteSizeLimits, writeRedisKeys } from "./write-keys.ts";
 import type { KeyCheckpointMarker } from "./write-keys.ts";
 
 type MarkedKeys = AsyncGenerator<
-  RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStartMarker,
+  RedisKeyWithValue | UnsupportedKey | KeyCheckpointMarker | DatabaseStartMarker,
   void,
   undefined
 >;
@@ -33,10 +33,10 @@ type MarkedKeys = AsyncGenerator<
 export async function importRedis(
   source: string,
   given: RedisTransferFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
-  const wanted = explicitDatabaseNumber(source, given);
-  const from = isRedisUrl(source) ? await RedisNodes.open(source, given.db) : undefined;
+  const wanted = redisDatabaseNumberIfGiven(source, given);
+  const from = isRedisUrl(source) ? await RedisClusterRouter.open(source, given.db) : undefined;
   const file = from === undefined ? await resolveRdbPath(source) : source;
   let to: PipelinedRespClient | undefined;
   try {
@@ -51,10 +51,10 @@ export async function importRedis(
       from === undefined
         ? withCheckpoints(readRdb(readSourceBytes(file, read), reading), checkpoint)
         : scanPrimaries(from, reading, checkpoint);
-    await writeKeys(keys, { to, limits: cronosKeyLimits }, tally);
+    await writeRedisKeys(keys, { to, limits: cronosWriteSizeLimits }, tally);
     await from?.checkStable();
     if (wanted !== undefined && wanted > 0 && given.namespace === undefined) {
-      tally.note(renumberedDatabaseNote(wanted, 0));
+      tally.note(databaseRenumberedMessage(wanted, 0));
     }
     for (const [other, count] of others) {
       const found = `${pluralize(count, "keys")} ${count === 1 ? "is" : "are"}`;
@@ -73,9 +73,9 @@ export async function importRedis(
  */
 async function* withCheckpoints(
   keys: ReturnType<typeof readRdb>,
-  checkpoint: Checkpoint,
+  checkpoint: ImportCheckpoint,
 ): MarkedKeys {
-  const part = new CountingCheckpoint(checkpoint, "whole keys");
+  const part = new ItemCountCheckpoint(checkpoint, "whole keys");
   let isSkipped = false;
   for await (const key of keys) {
     if ("kind" in key || ("parts" in key && key.isMore !== true)) {
@@ -92,9 +92,9 @@ async function* withCheckpoints(
  * while the same processes own the same slots.
  */
 async function* scanPrimaries(
-  { primaries, layout }: RedisNodes,
+  { primaries, layout }: RedisClusterRouter,
   { wanted, onOther, onLibrary }: Parameters<typeof readRdb>[1],
-  checkpoint: Checkpoint,
+  checkpoint: ImportCheckpoint,
 ): MarkedKeys {
   const infos = await Promise.all(
     primaries.map(async (link) => String(await link.request(["INFO"]))),
@@ -119,7 +119,7 @@ async function* scanPrimaries(
     for (const [at, link] of primaries.entries()) {
       if (at < Number(first)) continue;
       const scan = { now: Date.now, from: at === Number(first) ? from : "0", hasExpiringFields };
-      for await (const { keys, cursor } of readRedis(link, scan)) {
+      for await (const { keys, cursor } of scanRedisKeyPages(link, scan)) {
         yield { onStored: () => checkpoint.reach(part, `${at} ${cursor}`) };
         yield* keys;
       }

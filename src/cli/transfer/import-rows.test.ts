@@ -8,7 +8,7 @@ import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { importRows } from "./import-rows.ts";
 import type { RowImportFlags } from "./import-rows.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) => {
   const { ask, fetchPath, close } = await serveHttpDocuments();
@@ -18,7 +18,7 @@ test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) =
   const run = async (format: "csv" | "ndjson", text: string, given: RowImportFlags) => {
     const file = join(folder, `a.${format}`);
     writeFileSync(file, text);
-    const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
+    const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
     await importRows(format, { file, given: { server, ...given } }, tally);
     return tally.summary();
   };

@@ -8,26 +8,26 @@ import type { TimeZone } from "../../base/time-zone.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { ShellTimeZone } from "../shell/zone.ts";
 import { parseUtcOffsetMs } from "./cell-dates.ts";
-import type { DayOrder } from "./cell-dates.ts";
-import { ConversionCounter } from "./conversions.ts";
+import type { DayMonthOrder } from "./cell-dates.ts";
+import { CellConversionCounter } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import { columnTypes } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { openCsvSource } from "./csv-source.ts";
-import { DocumentSink } from "./document-sink.ts";
+import { DocumentImportWriter } from "./document-sink.ts";
 import { openNdjsonSource } from "./ndjson-source.ts";
 import type { PointColumnType } from "./point-format.ts";
 import { openRepeatableInput } from "./repeatable-input.ts";
-import { checkOverwrites, inferPointLayout } from "./series-plan.ts";
+import { checkPointOverwrites, inferRowToPointMapping } from "./series-plan.ts";
 import type { MeasurementRef } from "./series-schema.ts";
-import { SeriesSink, fetchStoredColumnTypes } from "./series-sink.ts";
+import { SeriesRowImporter, fetchStoredColumnTypes } from "./series-sink.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import { readSourceBytes } from "./source-bytes.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
 import { decodeSourceText } from "./source-text.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { incompletePredictionNote, PointWritePredictor } from "./write-rules.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { storedDataUnreadableWarning, ImportSchemaPredictor } from "./write-rules.ts";
 
 export interface RowImportFlags extends TransferFlags {
   readonly bucket?: string;
@@ -40,7 +40,7 @@ export interface RowImportFlags extends TransferFlags {
   readonly delimiter?: string;
   readonly columns?: string;
   readonly decimal?: "." | ",";
-  readonly dates?: DayOrder;
+  readonly dates?: DayMonthOrder;
   readonly tz?: string;
   readonly missing?: string;
   readonly allText?: boolean;
@@ -53,23 +53,23 @@ interface RowsImport {
   readonly types: Types;
   readonly zone: TimeZone | undefined;
   readonly link: TransferHttpClient;
-  readonly tally: TransferTally;
-  readonly conversions: ConversionCounter;
+  readonly tally: TransferProgressTracker;
+  readonly conversions: CellConversionCounter;
   readonly text: () => AsyncIterable<string>;
 }
 
 export async function importRows(
   format: "csv" | "ndjson",
   { file, given }: { readonly file: string; readonly given: RowImportFlags },
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const types = typesOf(given.types);
   const zone = zoneOf(given.tz);
-  const place = targetMeasurementOf(given);
+  const measurementRef = targetMeasurementOf(given);
   const link = new TransferHttpClient(given);
-  const conversions = new ConversionCounter();
+  const conversions = new CellConversionCounter();
   // NDJSON documents need only one pass, so piped input is imported as it arrives.
-  const isOnePass = format === "ndjson" && place === undefined;
+  const isOnePass = format === "ndjson" && measurementRef === undefined;
   const input = isOnePass ? undefined : await openRepeatableInput(file, tally.read);
   let encoding = format === "csv" ? "utf-8" : undefined;
   const text = () => {
@@ -78,7 +78,7 @@ export async function importRows(
   };
   const job = { format, given, types, zone, link, tally, conversions, text };
   try {
-    await (place === undefined ? importDocuments(job) : importPoints(job, place));
+    await (measurementRef === undefined ? importDocuments(job) : importPoints(job, measurementRef));
   } finally {
     input?.close();
     if (encoding !== undefined) tally.note(`Encoding: ${encoding}`);
@@ -95,9 +95,9 @@ async function importDocuments(job: RowsImport): Promise<void> {
   const source = await sourceOf(job);
   const columns = Array.from(source.columns.values(), ({ name, label }) => `${name} ${label}`);
   if (columns.length > 0) tally.note(`Columns: ${columns.join(", ")}`);
-  noteColumns(source, [], tally);
+  reportColumnHints(source, [], tally);
   if (!isDryRun) await createNamespace(given);
-  const sink = new DocumentSink(link, { bucket, namespace, id, isDryRun }, tally);
+  const sink = new DocumentImportWriter(link, { bucket, namespace, id, isDryRun }, tally);
   await readRows(job, source, ({ document, line }) => {
     const own = id === undefined || id === "_id" ? undefined : document.get("_id");
     if (own !== undefined) conversions.count("_id", "replacedId", printExtendedValue(own));
@@ -106,26 +106,29 @@ async function importDocuments(job: RowsImport): Promise<void> {
   await sink.end();
 }
 
-async function importPoints(job: RowsImport, place: MeasurementRef): Promise<void> {
+async function importPoints(job: RowsImport, measurementRef: MeasurementRef): Promise<void> {
   const { given, types, zone, link, tally, conversions } = job;
   const { time, allText: isAllText, dryRun: isDryRun = false } = given;
-  const stored = await fetchStoredColumnTypes(link, place);
+  const stored = await fetchStoredColumnTypes(link, measurementRef);
   const source = await sourceOf(job, stored);
-  const target = { ...place, time, zone, types, stored, isAllText, isDryRun };
+  const target = { ...measurementRef, time, zone, types, stored, isAllText, isDryRun };
   const series = { link, source, target, tally };
-  const layout = await inferPointLayout(series);
+  const layout = await inferRowToPointMapping(series);
   if (layout === undefined) return readRows(job, source, async () => {});
   const { time: day, clock, doubt } = layout.times;
   const shown = Array.from(layout.types, ([name, type]) => `${name} ${type}`).join(", ");
   tally.note(`Time: ${clock === undefined ? day : `${day} and ${clock}`}; columns: ${shown}`);
   if (doubt !== undefined) tally.note(doubt);
-  noteColumns(source, [day], tally);
-  const planned = new PointWritePredictor(link);
-  await planned.create(place.database);
-  const rules = await planned.rulesFor({ database: place.database }, place.measurement);
-  if (!planned.isComplete) tally.note(incompletePredictionNote);
-  const merged = await checkOverwrites(series, layout, rules);
-  const sink = new SeriesSink({ ...series, layout, rules }, conversions.count);
+  reportColumnHints(source, [day], tally);
+  const planned = new ImportSchemaPredictor(link);
+  await planned.create(measurementRef.database);
+  const rules = await planned.rulesFor(
+    { database: measurementRef.database },
+    measurementRef.measurement,
+  );
+  if (!planned.isComplete) tally.note(storedDataUnreadableWarning);
+  const merged = await checkPointOverwrites(series, layout, rules);
+  const sink = new SeriesRowImporter({ ...series, layout, rules }, conversions.count);
   await sink.begin();
   await readRows(job, source, (row) => sink.add(row));
   await sink.end();
@@ -166,7 +169,11 @@ async function sourceOf(
  * Adds notes about the columns to the summary, such as why one stays text. `times` are text columns
  * that are read as timestamps.
  */
-function noteColumns(source: RowSource, times: readonly string[], tally: TransferTally): void {
+function reportColumnHints(
+  source: RowSource,
+  times: readonly string[],
+  tally: TransferProgressTracker,
+): void {
   for (const { name, reason } of source.columns.values()) {
     if (reason !== undefined && !times.includes(name)) tally.note(`${name} stays text: ${reason}`);
   }
@@ -218,8 +225,8 @@ function targetMeasurementOf({ bucket, series }: RowImportFlags): MeasurementRef
 
 function zoneOf(name: string | undefined): TimeZone | undefined {
   if (name === undefined) return undefined;
-  const ahead = parseUtcOffsetMs(name);
-  return ahead === undefined ? ShellTimeZone.named(name).rules : fixedOffsetZone(ahead);
+  const utcOffsetMs = parseUtcOffsetMs(name);
+  return utcOffsetMs === undefined ? ShellTimeZone.named(name).rules : fixedOffsetZone(utcOffsetMs);
 }
 
 function typesOf(text = ""): Types {

@@ -5,7 +5,7 @@ import { printExtendedValue } from "../../bson/extended-json.ts";
 import { readField } from "../../bson/read.ts";
 import { toDriverDocument } from "./driver-document.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const UNAUTHORIZED = 13;
 const SHOWN_MAX = 100;
@@ -19,7 +19,7 @@ export interface PreparedBatch {
   /** The documents that are not sent, because the driver would change their bytes. */
   readonly others: readonly Buffer[];
   /** Sends the batch and returns the documents whose _id already exists. */
-  readonly send: (db: Db, tally: TransferTally) => Promise<Buffer[]>;
+  readonly send: (db: Db, tally: TransferProgressTracker) => Promise<Buffer[]>;
 }
 
 export function prepareInsertBatch(
@@ -33,7 +33,7 @@ export function prepareInsertBatch(
     others.push(bytes);
     return [];
   });
-  const send = async (db: Db, tally: TransferTally): Promise<Buffer[]> => {
+  const send = async (db: Db, tally: TransferProgressTracker): Promise<Buffer[]> => {
     if (sent.length === 0) return [];
     const { n, writeErrors = [] } = await insert(
       db,

@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { fitsDecimal, fitsFloat, isInt64, needsUint64 } from "./cell-numbers.ts";
-import { cellForMessage } from "./conversions.ts";
+import { formatCellForMessage } from "./conversions.ts";
 
 /** Matches numbers that may not fit a float. It can also match inside strings. */
 const longNumber = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
@@ -46,7 +46,7 @@ function isInexact(token: string): boolean {
  * `onDecimal`. Throws if a number does not fit a decimal either. With `hasUnsigned`, all integers
  * that need an unsigned field are replaced too.
  */
-export function withExactNumbers(
+export function wrapInexactNumbersAsDecimals(
   json: string,
   onDecimal: (digits: string) => void,
   hasUnsigned = false,
@@ -57,7 +57,7 @@ export function withExactNumbers(
   for (const { text, at } of tokensOf(json)) {
     if (!isInexact(text) && !(hasUnsigned && needsUint64(text))) continue;
     if (text.length > NUMBER_CHARACTERS_MAX || !fitsDecimal(text)) {
-      const reason = `the number ${cellForMessage(text)} exceeds a decimal of 34 digits: quote it`;
+      const reason = `the number ${formatCellForMessage(text)} exceeds a decimal of 34 digits: quote it`;
       throw new CronosError("INVALID_ARGUMENT", reason);
     }
     onDecimal(text);
@@ -73,7 +73,7 @@ export function findSubMillisecondDates(json: string): string[] {
 }
 
 /** Replaces $date values that have sub-millisecond digits with plain strings. */
-export function withPreciseDatesAsText(json: string): string {
+export function subMillisecondDatesToText(json: string): string {
   return json.replaceAll(preciseDate, '"$1"');
 }
 
@@ -81,7 +81,7 @@ export function withPreciseDatesAsText(json: string): string {
  * Returns a member name that occurs twice in one object, if any. Parsing would keep only its last
  * value.
  */
-export function findDuplicateMember(json: string): string | undefined {
+export function findDuplicateJsonKey(json: string): string | undefined {
   const objects: Set<string>[] = [];
   let last = "";
   for (const { text } of tokensOf(json)) {
@@ -98,9 +98,9 @@ export function findDuplicateMember(json: string): string | undefined {
 }
 
 /** Returns true if parsing a JSON cell loses nothing, not even the trailing zero of [1.10]. */
-export function isExactJson(json: string): boolean {
+export function parsesJsonLosslessly(json: string): boolean {
   for (const { text } of tokensOf(json)) {
     if (isInexact(text) || /^-?\d+\.\d+0$/.test(text)) return false;
   }
-  return findDuplicateMember(json) === undefined && findSubMillisecondDates(json).length === 0;
+  return findDuplicateJsonKey(json) === undefined && findSubMillisecondDates(json).length === 0;
 }

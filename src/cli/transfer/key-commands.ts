@@ -1,10 +1,10 @@
 /**
  * Builds the Redis commands that write a key. The chunks of a large key must be passed in order.
  */
-import { keyToBytes, keyU48Max } from "../../base/key.ts";
+import { keyToBytes, KEY_U48_MAX } from "../../base/key.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
 import { idText } from "../../models/keys/streams/stream-id.ts";
-import type { RedisKey } from "./redis-keys.ts";
+import type { RedisKeyWithValue } from "./redis-keys.ts";
 import type { RespCommand } from "./pipelined-resp-client.ts";
 
 const addCommandByKind: Readonly<Partial<Record<ValuePart["kind"], string>>> = {
@@ -14,7 +14,7 @@ const addCommandByKind: Readonly<Partial<Record<ValuePart["kind"], string>>> = {
   zset: "ZADD",
 };
 
-export class KeyCommandBuilder {
+export class RedisWriteCommandBuilder {
   /** The consumer group that the following consumers and pending entries belong to. */
   #group: Buffer = Buffer.alloc(0);
 
@@ -22,8 +22,8 @@ export class KeyCommandBuilder {
    * Returns the commands for one chunk. Its elements are in one command or transaction, so a rate
    * limit rejects all or none.
    */
-  build({ key, parts, expiresAt: given, isMore = false }: RedisKey): RespCommand[] {
-    const expiresAt = given === undefined ? undefined : Math.min(given, keyU48Max);
+  build({ key, parts, expiresAt: given, isMore = false }: RedisKeyWithValue): RespCommand[] {
+    const expiresAt = given === undefined ? undefined : Math.min(given, KEY_U48_MAX);
     const [first] = parts;
     if (first?.kind === "string") {
       return [["SET", key, first.value, ...(expiresAt === undefined ? [] : ["PXAT", expiresAt])]];
@@ -34,12 +34,12 @@ export class KeyCommandBuilder {
       // No command creates an empty stream without a group, so add an entry and trim it.
       const isEmpty = first?.kind === "stream" && !isMore;
       commands.push(["MULTI"], ...(isEmpty ? [["XADD", key, "MAXLEN", 0, "0-1", "", ""]] : []));
-      commands.push(...parts.map((part) => this.#ofStream(key, part)), ["EXEC"]);
+      commands.push(...parts.map((part) => this.#streamCommand(key, part)), ["EXEC"]);
     } else commands.push([name, key, ...parts.flatMap(argumentsOf)]);
     return expiresAt === undefined ? commands : [...commands, ["PEXPIREAT", key, expiresAt]];
   }
 
-  #ofStream(key: Buffer, part: ValuePart): RespCommand {
+  #streamCommand(key: Buffer, part: ValuePart): RespCommand {
     switch (part.kind) {
       case "stream": {
         const { lastId, entriesAdded, maxDeletedId } = part;

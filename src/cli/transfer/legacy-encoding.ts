@@ -5,7 +5,7 @@
  */
 import { TextDecoder } from "node:util";
 import { CronosError } from "../../base/errors.ts";
-import { cellForMessage } from "./conversions.ts";
+import { formatCellForMessage } from "./conversions.ts";
 
 const impossible = /[\x80-\x9f]|Ã[\xa0-\xbf]|â€/;
 const implausible = /[^\0-\x7f]{4}|^[À-ÿ]{2,3}$|\p{Ll}[À-ÞŠŒŽŸ]|[ƒ†‡ˆ‰˜¤¨¯¸]|[£¥±³¹¼¾‚„]\p{L}/u;
@@ -17,7 +17,7 @@ const suggested = ["windows-1250", "windows-1251", "shift_jis", "gbk", "big5", "
  * Checks `text`, which is `bytes` decoded as Windows-1252. Returns its first non-ASCII word, or
  * throws if the text is implausible.
  */
-export function checkWindows1252(text: string, bytes: Buffer): string | undefined {
+export function checkPlausibleWindows1252(text: string, bytes: Buffer): string | undefined {
   const found = text.matchAll(/[A-Za-z\x80-\uffff]+/g);
   const words = [...found].filter(([word]) => /[^\0-\x7f]/.test(word));
   const odd = words.filter(([word]) => implausible.test(word));
@@ -28,9 +28,11 @@ export function checkWindows1252(text: string, bytes: Buffer): string | undefine
   const word = bytes.subarray(wrong.index, wrong.index + wrong[0].length);
   const readings = suggested.flatMap((name) => {
     const reading = new TextDecoder(name).decode(word);
-    return /[\ufffd\p{Cc}\p{Co}]/u.test(reading) ? [] : [`${name} (${cellForMessage(reading)})`];
+    return /[\ufffd\p{Cc}\p{Co}]/u.test(reading)
+      ? []
+      : [`${name} (${formatCellForMessage(reading)})`];
   });
-  const what = `The input is not UTF-8, and Windows-1252 gives ${cellForMessage(wrong[0])}`;
+  const what = `The input is not UTF-8, and Windows-1252 gives ${formatCellForMessage(wrong[0])}`;
   const examples = [...readings, "windows-1252"].join(", ");
   throw new CronosError("INVALID_ARGUMENT", `${what}: set --encoding, for example to ${examples}`);
 }

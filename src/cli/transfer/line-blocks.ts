@@ -19,24 +19,24 @@ import {
   skipWhitespace,
 } from "../../models/series/lines/line-scan.ts";
 import { normalizeToUtf8Lines } from "./plain-lines.ts";
-import type { PointTarget } from "./point-sink.ts";
+import type { PointWriteDestination } from "./point-sink.ts";
 
 const BLOCK_BYTES = 4 * 1024 * 1024;
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 const directive = /^# (DDL|DML|CONTEXT-DATABASE:|CONTEXT-RETENTION-POLICY:)\s*(.*)$/;
 
 /** The line number and byte range of a line that is neither empty nor a comment. */
-export interface PointLine {
+export interface PointLineByteRange {
   readonly line: number;
   readonly start: number;
   readonly end: number;
 }
 
-export interface LineBlock {
-  readonly target: PointTarget;
+export interface LineProtocolBlock {
+  readonly target: PointWriteDestination;
   readonly bytes: Buffer;
   /** The lines that contain points. There is at least one. */
-  readonly points: readonly PointLine[];
+  readonly points: readonly PointLineByteRange[];
 }
 
 export interface DdlLine {
@@ -45,12 +45,12 @@ export interface DdlLine {
 }
 
 /** Yields the file's blocks and DDL statements, omitting the points up to line `skipped`. */
-export async function* readLineBlocks(
+export async function* readLineProtocolBlocks(
   parts: AsyncIterable<Buffer>,
-  target: Partial<PointTarget>,
+  target: Partial<PointWriteDestination>,
   skipped = 0,
-): AsyncGenerator<LineBlock | DdlLine, void, undefined> {
-  const cutter = new Cutter(target, skipped);
+): AsyncGenerator<LineProtocolBlock | DdlLine, void, undefined> {
+  const cutter = new LineBlockSplitter(target, skipped);
   let held: Buffer[] = [];
   let size = 0;
   let wanted = BLOCK_BYTES;
@@ -66,13 +66,13 @@ export async function* readLineBlocks(
   yield* cutter.cut(Buffer.concat(held), true);
 }
 
-class Cutter {
+class LineBlockSplitter {
   readonly #skipped: number;
-  #target: Partial<PointTarget>;
+  #target: Partial<PointWriteDestination>;
   #isDefinitions = false;
   #line = 1;
 
-  constructor(target: Partial<PointTarget>, skipped: number) {
+  constructor(target: Partial<PointWriteDestination>, skipped: number) {
     this.#target = target;
     this.#skipped = skipped;
   }
@@ -80,8 +80,8 @@ class Cutter {
   /**
    * Yields the blocks and DDL statements in `bytes`, and returns the incomplete line at the end.
    */
-  *cut(bytes: Buffer, isLast: boolean): Generator<LineBlock | DdlLine, Buffer, undefined> {
-    let points: PointLine[] = [];
+  *cut(bytes: Buffer, isLast: boolean): Generator<LineProtocolBlock | DdlLine, Buffer, undefined> {
+    let points: PointLineByteRange[] = [];
     const quotes = finder(bytes, byte.quote);
     const backslashes = finder(bytes, byte.backslash);
     const lineFeeds = finder(bytes, byte.newline);
@@ -114,7 +114,7 @@ class Cutter {
     throw new CronosError("TOO_LARGE", text);
   }
 
-  #block(bytes: Buffer, points: readonly PointLine[]): LineBlock {
+  #block(bytes: Buffer, points: readonly PointLineByteRange[]): LineProtocolBlock {
     const { database } = this.#target;
     if (database !== undefined) return { target: { ...this.#target, database }, bytes, points };
     const text = "The file names no database: say --db, as in --db home";

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const field = fc.tuple(
   fc.constantFrom("v=", "w=", "time="),
@@ -30,7 +30,7 @@ test("a dry run of line protocol predicts the counts of the real run", async (t)
     const target = { database: `d${databases++}`, precision: "h" };
     for (const text of texts) {
       const counts = async (isDryRun: boolean): Promise<number[]> => {
-        const tally = new TransferTally("points", { write: undefined, now: () => 0 });
+        const tally = new TransferProgressTracker("points", { write: undefined, now: () => 0 });
         await new LineProtocolImporter(link, { ...target, isDryRun }, tally).write(
           async function* () {
             yield Buffer.from(text);

@@ -4,7 +4,7 @@ import { influxServer } from "../../../test/support/influx-server.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import type { LineProtocolTarget } from "./line-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const exported = `# INFLUXDB EXPORT: 1677-09-21T00:12:43Z - 2262-04-11T23:47:16Z
 # DDL
@@ -31,7 +31,7 @@ test("LineProtocolImporter writes an InfluxDB export to the databases and polici
     server: await server.listen({ host: "127.0.0.1", port: 0 }),
   });
   const write = async (text: string, target: LineProtocolTarget): Promise<string> => {
-    const tally = new TransferTally("points", { write: undefined, now: () => 0 });
+    const tally = new TransferProgressTracker("points", { write: undefined, now: () => 0 });
     async function* parts(): AsyncGenerator<Buffer> {
       for (const part of text.split(/(?<=,)/)) yield Buffer.from(part);
     }

@@ -1,33 +1,37 @@
 /** Writes a file of line protocol in blocks, after line-precheck.ts has examined all of it. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { createContinuousQueries } from "./continuous-queries.ts";
-import { readLineBlocks } from "./line-blocks.ts";
-import type { DdlLine, LineBlock } from "./line-blocks.ts";
-import { LinePointParser } from "./line-points.ts";
+import { readLineProtocolBlocks } from "./line-blocks.ts";
+import type { DdlLine, LineProtocolBlock } from "./line-blocks.ts";
+import { LineProtocolPointParser } from "./line-points.ts";
 import { LineProtocolPrecheck } from "./line-precheck.ts";
-import { PipelinedSender } from "./pipelined-sender.ts";
-import { PointSink } from "./point-sink.ts";
-import type { PointBatch, PointTarget } from "./point-sink.ts";
-import { runInfluxQuery, listDatabases, quotedName } from "./series-schema.ts";
+import { BackgroundBatchSender } from "./pipelined-sender.ts";
+import { PointBatchWriter } from "./point-sink.ts";
+import type { PointBatch, PointWriteDestination } from "./point-sink.ts";
+import { runInfluxQuery, listDatabases, quoteInfluxIdentifier } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 /**
  * The checkpoint entries: the last stored line, and the time given to lines without a timestamp.
  */
 const marks = { line: "line", now: "now" } as const;
 
-export interface LineProtocolTarget extends Partial<PointTarget> {
+export interface LineProtocolTarget extends Partial<PointWriteDestination> {
   readonly isDryRun: boolean;
 }
 
 export class LineProtocolImporter {
   readonly #link: TransferHttpClient;
-  readonly #tally: TransferTally;
+  readonly #tally: TransferProgressTracker;
   readonly #target: LineProtocolTarget;
   readonly #nowMs: number;
 
-  constructor(link: TransferHttpClient, target: LineProtocolTarget, tally: TransferTally) {
+  constructor(
+    link: TransferHttpClient,
+    target: LineProtocolTarget,
+    tally: TransferProgressTracker,
+  ) {
     this.#link = link;
     this.#tally = tally;
     this.#target = target;
@@ -41,7 +45,7 @@ export class LineProtocolImporter {
     const nowMs = this.#nowMs;
     const { isDryRun, ...target } = this.#target;
     const skipped = Number(tally.checkpoint.markOf(marks.line) ?? 0);
-    const blocks = () => readLineBlocks(parts(), target, skipped);
+    const blocks = () => readLineProtocolBlocks(parts(), target, skipped);
     const survey = new LineProtocolPrecheck({ link, tally, blocks, nowMs, isDryRun });
     await survey.run(target.database);
     if (isDryRun) tally.wrote(survey.lines.accepted);
@@ -55,30 +59,30 @@ export class LineProtocolImporter {
   }
 
   async #sendAll(
-    blocks: AsyncIterable<LineBlock | DdlLine>,
+    blocks: AsyncIterable<LineProtocolBlock | DdlLine>,
     survey: LineProtocolPrecheck,
   ): Promise<void> {
     const { checkpoint } = this.#tally;
-    const sink = new PointSink(this.#link, this.#tally);
-    const ahead = new PipelinedSender();
+    const sink = new PointBatchWriter(this.#link, this.#tally);
+    const batchSender = new BackgroundBatchSender();
     const { database } = this.#target;
     if (database !== undefined && !(await listDatabases(this.#link)).includes(database)) {
-      await runInfluxQuery(this.#link, `CREATE DATABASE ${quotedName(database)}`);
+      await runInfluxQuery(this.#link, `CREATE DATABASE ${quoteInfluxIdentifier(database)}`);
     }
     if (survey.untimed > 0) checkpoint.reach(marks.now, String(this.#nowMs));
     for await (const block of blocks) {
       if ("statement" in block) {
-        await ahead.end();
+        await batchSender.end();
         if (!isQuery(block)) await this.#define(block, survey);
         continue;
       }
       const batches = survey.isPlain ? [wholeBatch(block)] : this.#batchesOf(block, survey);
-      await ahead.send(async () => {
+      await batchSender.send(async () => {
         for (const batch of batches) await sink.write(batch);
         checkpoint.reach(marks.line, String(block.points.at(-1)?.line));
       });
     }
-    await ahead.end();
+    await batchSender.end();
   }
 
   async #define({ statement, line }: DdlLine, { planned }: LineProtocolPrecheck): Promise<void> {
@@ -91,22 +95,22 @@ export class LineProtocolImporter {
   }
 
   /**
-   * Batches the valid lines and gives each a timestamp, because PointSink may resend a line.
+   * Batches the valid lines and gives each a timestamp, because PointBatchWriter may resend a line.
    * Expired points get a separate batch, because the server's response counts only one kind of
    * rejection.
    */
-  #batchesOf(block: LineBlock, survey: LineProtocolPrecheck): PointBatch[] {
+  #batchesOf(block: LineProtocolBlock, survey: LineProtocolPrecheck): PointBatch[] {
     const { target } = block;
-    const reader = new LinePointParser(block, this.#nowMs);
+    const reader = new LineProtocolPointParser(block, this.#nowMs);
     const current: { readonly text: string; readonly place: string }[] = [];
     const expired: typeof current = [];
     for (const line of block.points) {
       const point = reader.read(line);
-      const place = `Line ${line.line}`;
-      if (typeof point === "string") this.#tally.refuse(place, point);
+      const location = `Line ${line.line}`;
+      if (typeof point === "string") this.#tally.refuse(location, point);
       else {
         const text = reader.withTimestamp(point);
-        (survey.isExpired(target, point) ? expired : current).push({ text, place });
+        (survey.isExpired(target, point) ? expired : current).push({ text, place: location });
       }
     }
     return [current, expired].flatMap((lines) => {
@@ -124,7 +128,7 @@ function isQuery({ statement }: DdlLine): boolean {
  * Returns the block as one batch. Comments are sent too, unless a quote in a comment could swallow
  * the following lines.
  */
-function wholeBatch({ target, bytes, points }: LineBlock): PointBatch {
+function wholeBatch({ target, bytes, points }: LineProtocolBlock): PointBatch {
   const lines = () => {
     return points.map(({ line, start, end }) => {
       return { text: bytes.toString("utf8", start, end), place: `Line ${line}` };

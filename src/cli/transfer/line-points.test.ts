@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LinePointParser } from "./line-points.ts";
+import { LineProtocolPointParser } from "./line-points.ts";
 
 function stamped(bytes: Buffer, precision: string): string {
   const place = { line: 3, start: 0, end: bytes.length };
   const block = { target: { database: "d", precision }, bytes, points: [place] };
-  const reader = new LinePointParser(block, 7_200_500);
+  const reader = new LineProtocolPointParser(block, 7_200_500);
   const point = reader.read(place);
   return typeof point === "string" ? point : reader.withTimestamp(point);
 }
 
-test("LinePointParser returns each line with a timestamp in the file's unit, or its parse error", () => {
+test("LineProtocolPointParser returns each line with a timestamp in the file's unit, or its parse error", () => {
   const cases = [
     ['m s="é 5" ', "ms", /^m s="é 5" 7200500$/],
     ["m v=1", "h", /^m v=1 2$/],

@@ -23,14 +23,14 @@ import {
   parseLineTags,
   parseLineTime,
 } from "../../models/series/lines/line-writer.ts";
-import type { LineBlock, PointLine } from "./line-blocks.ts";
+import type { LineProtocolBlock, PointLineByteRange } from "./line-blocks.ts";
 import type { FieldKind } from "./series-schema.ts";
 
 /** The maximum length of a line or reason that is quoted in an error. */
 const SHOWN_MAX = 1000;
 const SERIES_CACHED_MAX = 100_000;
 
-export interface LineSeries {
+export interface LineProtocolSeries {
   readonly measurement: string;
   readonly tags: readonly (readonly [string, string])[];
 }
@@ -41,21 +41,21 @@ export interface PointField {
   readonly value: number | bigint | string | boolean;
 }
 
-export interface LinePoint {
-  readonly series: LineSeries;
+export interface LineProtocolPoint {
+  readonly series: LineProtocolSeries;
   readonly fields: readonly PointField[];
   readonly time: PointTime;
   readonly parts: LineParts;
 }
 
-export class LinePointParser {
+export class LineProtocolPointParser {
   readonly #bytes: Buffer;
   readonly #source: Parameters<typeof parseLineTime>[0];
   readonly #isForeign: boolean;
-  readonly #series = new Map<string, LineSeries>();
+  readonly #series = new Map<string, LineProtocolSeries>();
 
   /** `nowMs` is the time of lines without a timestamp. */
-  constructor({ bytes, points, target }: LineBlock, nowMs: number) {
+  constructor({ bytes, points, target }: LineProtocolBlock, nowMs: number) {
     const precision = precisionOf(target.precision ?? "");
     this.#bytes = bytes;
     this.#source = { bytes, precision, now: pointTimeFromMs(nowMs, precision) };
@@ -63,7 +63,7 @@ export class LinePointParser {
   }
 
   /** Returns the parsed point, or the error that the server would report for the line. */
-  read({ line, start, end }: PointLine): LinePoint | string {
+  read({ line, start, end }: PointLineByteRange): LineProtocolPoint | string {
     const bytes = this.#bytes;
     const foreign = this.#isForeign
       ? invalidUtf8Message(bytes.subarray(start, end), line)
@@ -86,7 +86,7 @@ export class LinePointParser {
   /**
    * Returns the line with an explicit timestamp, so that sending it twice stores only one point.
    */
-  withTimestamp({ parts, time }: LinePoint): string {
+  withTimestamp({ parts, time }: LineProtocolPoint): string {
     const count = toUnixNanoseconds(time) / this.#source.precision.ns;
     return `${this.#bytes.toString("utf8", parts.key.start, parts.fields.end)} ${count}`;
   }
@@ -108,7 +108,7 @@ export class LinePointParser {
     return found;
   }
 
-  #seriesOf(parts: LineParts): LineSeries {
+  #seriesOf(parts: LineParts): LineProtocolSeries {
     const key = binaryStringAt(this.#bytes, parts.key.start, parts.key.end);
     let series = this.#series.get(key);
     if (series !== undefined) return series;

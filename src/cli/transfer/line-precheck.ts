@@ -11,25 +11,25 @@ import type { Statement } from "../../influxql/ast.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
-import { ConversionCounter } from "./conversions.ts";
+import { CellConversionCounter } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
-import type { DdlLine, LineBlock } from "./line-blocks.ts";
-import { LinePointParser, toUnixNanoseconds } from "./line-points.ts";
-import type { LinePoint, LineSeries } from "./line-points.ts";
-import { LineShapeCache } from "./line-shapes.ts";
+import type { DdlLine, LineProtocolBlock } from "./line-blocks.ts";
+import { LineProtocolPointParser, toUnixNanoseconds } from "./line-points.ts";
+import type { LineProtocolPoint, LineProtocolSeries } from "./line-points.ts";
+import { ValidLinePatternCache } from "./line-shapes.ts";
 import { PointOverwriteDetector } from "./point-overwrites.ts";
-import type { PointTarget } from "./point-sink.ts";
+import type { PointWriteDestination } from "./point-sink.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import {
-  addStoredPoints,
-  comparableFields,
+  loadPointsForOverwriteCheck,
+  normalizeFieldsForComparison,
   comparableSeriesKey,
   PointTimeRange,
 } from "./stored-points.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { incompletePredictionNote, PointWritePredictor } from "./write-rules.ts";
-import type { MeasurementRules } from "./write-rules.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { storedDataUnreadableWarning, ImportSchemaPredictor } from "./write-rules.ts";
+import type { MeasurementWriteValidator } from "./write-rules.ts";
 
 /**
  * The maximum number of (series, field) time ranges kept in memory. Beyond it, overwrites are found
@@ -51,9 +51,9 @@ const unitByDigits = new Map(units.flatMap((unit) => unit.digits.map((count) => 
 
 export interface PrecheckOptions {
   readonly link: TransferHttpClient;
-  readonly tally: TransferTally;
+  readonly tally: TransferProgressTracker;
   /** Reads the file from its beginning. */
-  readonly blocks: () => AsyncIterable<LineBlock | DdlLine>;
+  readonly blocks: () => AsyncIterable<LineProtocolBlock | DdlLine>;
   /** The time of lines without a timestamp. */
   readonly nowMs: number;
   readonly isDryRun: boolean;
@@ -63,7 +63,7 @@ interface MeasurementState {
   readonly place: MeasurementRef;
   /** The prefix that makes this measurement's series keys unique. */
   readonly prefix: string;
-  readonly rules: MeasurementRules;
+  readonly rules: MeasurementWriteValidator;
   readonly span: PointTimeRange;
   /** The time ranges by series and field, or undefined if overwrites must be found by sorting. */
   spans: Map<string, Map<string, PointTimeRange>> | undefined;
@@ -90,16 +90,16 @@ export class LineProtocolPrecheck {
   /** The statements to run instead of each database or policy definition, keyed by line number. */
   readonly planned = new Map<number, readonly string[]>();
   readonly #job: PrecheckOptions;
-  readonly #rules: PointWritePredictor;
-  readonly #conversions = new ConversionCounter();
+  readonly #rules: ImportSchemaPredictor;
+  readonly #conversions = new CellConversionCounter();
   readonly #measurements = new Map<string, MeasurementState>();
   readonly #early = new Map<Unit, number>();
-  readonly #shapes = new LineShapeCache();
+  readonly #shapes = new ValidLinePatternCache();
   #spanCount = 0;
 
   constructor(job: PrecheckOptions) {
     this.#job = job;
-    this.#rules = new PointWritePredictor(job.link);
+    this.#rules = new ImportSchemaPredictor(job.link);
   }
 
   /**
@@ -112,13 +112,13 @@ export class LineProtocolPrecheck {
     for await (const block of blocks()) {
       await ("statement" in block ? this.#define(block) : this.#examine(block));
     }
-    if (!this.#rules.isComplete) tally.note(incompletePredictionNote);
+    if (!this.#rules.isComplete) tally.note(storedDataUnreadableWarning);
     for (const note of [...this.#timeNotes(), ...this.#conversions.notes()]) tally.note(note);
     await this.#findOverwrites();
   }
 
   /** Returns true if the point is older than its retention policy allows. */
-  isExpired(target: PointTarget, { series, time }: LinePoint): boolean {
+  isExpired(target: PointWriteDestination, { series, time }: LineProtocolPoint): boolean {
     const measured = this.#measurements.get(keyOf(target, series));
     return measured !== undefined && time.seconds < measured.rules.oldest;
   }
@@ -142,20 +142,20 @@ export class LineProtocolPrecheck {
     }
   }
 
-  async #examine(block: LineBlock): Promise<void> {
+  async #examine(block: LineProtocolBlock): Promise<void> {
     const { tally, nowMs, isDryRun } = this.#job;
-    const reader = new LinePointParser(block, nowMs);
-    const known = new Map<LineSeries, SeriesState>();
+    const reader = new LineProtocolPointParser(block, nowMs);
+    const known = new Map<LineProtocolSeries, SeriesState>();
     this.#shapes.begin(block);
-    for (const place of block.points) {
-      if (this.#shapes.accepts(place)) {
+    for (const location of block.points) {
+      if (this.#shapes.accepts(location)) {
         this.lines.accepted++;
         continue;
       }
-      const point = reader.read(place);
+      const point = reader.read(location);
       if (typeof point === "string") {
         this.isPlain = false;
-        if (isDryRun) tally.refuse(`Line ${place.line}`, point);
+        if (isDryRun) tally.refuse(`Line ${location.line}`, point);
         continue;
       }
       let series = known.get(point.series);
@@ -171,27 +171,31 @@ export class LineProtocolPrecheck {
       const reason = refusalOf(point, series.measured.rules);
       if (reason !== undefined || time.start === time.end) this.isPlain = false;
       if (reason === undefined) this.#accept(point, series, reader);
-      else if (isDryRun) tally.refuse(`Line ${place.line}`, reason);
+      else if (isDryRun) tally.refuse(`Line ${location.line}`, reason);
     }
   }
 
-  async #seriesOf(target: PointTarget, series: LineSeries): Promise<SeriesState> {
+  async #seriesOf(target: PointWriteDestination, series: LineProtocolSeries): Promise<SeriesState> {
     const { measurement, tags } = series;
     let measured = this.#measurements.get(keyOf(target, series));
     if (measured === undefined) {
       const rules = await this.#rules.rulesFor(target, measurement);
-      const place = { database: target.database, policy: rules.policy, measurement };
+      const location = { database: target.database, policy: rules.policy, measurement };
       // Look again under the resolved retention policy, because the file may refer to the default
       // policy both implicitly and by name.
-      measured = this.#measurements.get(keyOf(place, series));
+      measured = this.#measurements.get(keyOf(location, series));
       const prefix = String(this.#measurements.size);
-      measured ??= { place, prefix, rules, span: new PointTimeRange(), spans: new Map() };
-      for (const each of [target, place]) this.#measurements.set(keyOf(each, series), measured);
+      measured ??= { place: location, prefix, rules, span: new PointTimeRange(), spans: new Map() };
+      for (const each of [target, location]) this.#measurements.set(keyOf(each, series), measured);
     }
     return { measured, key: comparableSeriesKey(tags, measured.prefix) };
   }
 
-  #accept(point: LinePoint, { measured, key }: SeriesState, reader: LinePointParser): void {
+  #accept(
+    point: LineProtocolPoint,
+    { measured, key }: SeriesState,
+    reader: LineProtocolPointParser,
+  ): void {
     const { fields, parts } = point;
     const time = toUnixNanoseconds(point.time);
     const count = (name: string, ...what: ["rounded" | "timeField" | "repeatedField", string]) => {
@@ -248,7 +252,7 @@ export class LineProtocolPrecheck {
         const { span, rules, spans } = measured;
         const range = { link, tally, ...measured };
         const hasStored =
-          rules.isStored && span.rows > 0 && (await addStoredPoints(range, overwrites));
+          rules.isStored && span.rows > 0 && (await loadPointsForOverwriteCheck(range, overwrites));
         if (hasStored || spans === undefined) compared.add(measured);
         spans?.clear();
       }
@@ -268,14 +272,14 @@ export class LineProtocolPrecheck {
   }
 
   async #collect(
-    block: LineBlock,
+    block: LineProtocolBlock,
     compared: ReadonlySet<MeasurementState>,
     overwrites: PointOverwriteDetector,
   ): Promise<void> {
-    const reader = new LinePointParser(block, this.#job.nowMs);
-    const known = new Map<LineSeries, SeriesState>();
-    for (const place of block.points) {
-      const point = reader.read(place);
+    const reader = new LineProtocolPointParser(block, this.#job.nowMs);
+    const known = new Map<LineProtocolSeries, SeriesState>();
+    for (const location of block.points) {
+      const point = reader.read(location);
       if (typeof point === "string") continue;
       const series = known.get(point.series) ?? (await this.#seriesOf(block.target, point.series));
       known.set(point.series, series);
@@ -285,12 +289,18 @@ export class LineProtocolPrecheck {
         return { name: field.name, value: storedValue(point, field, rules) };
       });
       const time = toUnixNanoseconds(point.time);
-      overwrites.add({ tags: series.key, time, fields: comparableFields(values) }, place.line);
+      overwrites.add(
+        { tags: series.key, time, fields: normalizeFieldsForComparison(values) },
+        location.line,
+      );
     }
   }
 }
 
-function keyOf({ database, policy = "" }: PointTarget, { measurement }: LineSeries): string {
+function keyOf(
+  { database, policy = "" }: PointWriteDestination,
+  { measurement }: LineProtocolSeries,
+): string {
   return JSON.stringify([database, policy, measurement]);
 }
 
@@ -298,7 +308,7 @@ function keyOf({ database, policy = "" }: PointTarget, { measurement }: LineSeri
  * Returns the error that the server would report for the point, checking in the same order as the
  * server.
  */
-function refusalOf(point: LinePoint, rules: MeasurementRules): string | undefined {
+function refusalOf(point: LineProtocolPoint, rules: MeasurementWriteValidator): string | undefined {
   const { series, fields, time } = point;
   const isTimeTag = series.tags.some(([name]) => name === "time");
   if (time.seconds < rules.oldest || (!isTimeTag && fields.length > 0)) {
@@ -310,9 +320,9 @@ function refusalOf(point: LinePoint, rules: MeasurementRules): string | undefine
 
 /** Returns the value as it will be stored. An integer written to a float field becomes a float. */
 function storedValue(
-  { time }: LinePoint,
+  { time }: LineProtocolPoint,
   { name, value }: { readonly name: string; readonly value: unknown },
-  rules: MeasurementRules,
+  rules: MeasurementWriteValidator,
 ): unknown {
   const isFloat = typeof value === "bigint" && rules.kindAt(name, time.seconds) === "float";
   return isFloat ? Number(value) : value;

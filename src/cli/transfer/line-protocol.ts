@@ -1,12 +1,12 @@
 /** Escapes names and values for InfluxDB's line protocol. */
 import { CronosError } from "../../base/errors.ts";
 
-export function escapedMeasurement(name: string): string {
+export function escapeMeasurementName(name: string): string {
   return checkedName(name).replaceAll(/[, ]/g, "\\$&");
 }
 
 /** Escapes a tag key, tag value or field name. */
-export function escapedKey(text: string): string {
+export function escapeLineProtocolKey(text: string): string {
   return checkedName(text).replaceAll(/[,= ]/g, "\\$&");
 }
 
@@ -21,6 +21,6 @@ function checkedName(text: string): string {
 }
 
 /** Like String(), but keeps the sign of -0. */
-export function stringWithSignedZero(value: unknown): string {
+export function stringifyKeepingNegativeZero(value: unknown): string {
   return Object.is(value, -0) ? "-0" : String(value);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LinePointParser } from "./line-points.ts";
-import { LineShapeCache } from "./line-shapes.ts";
+import { LineProtocolPointParser } from "./line-points.ts";
+import { ValidLinePatternCache } from "./line-shapes.ts";
 import { PointTimeRange } from "./stored-points.ts";
 
 const lines = [
@@ -18,16 +18,20 @@ const lines = [
   ["broken", false],
 ] as const;
 
-test("LineShapeCache accepts only lines that are equivalent to an earlier accepted line", () => {
+test("ValidLinePatternCache accepts only lines that are equivalent to an earlier accepted line", () => {
   const text = lines.map(([line]) => line).join("\n");
   let end = -1;
   const points = lines.map(([own], line) => {
     return { line, start: end + 1, end: (end += own.length + 1) };
   });
   const block = { target: { database: "d", precision: "s" }, bytes: Buffer.from(text), points };
-  const first = new LinePointParser(block, 0).read({ line: 0, start: 0, end: text.indexOf("\n") });
+  const first = new LineProtocolPointParser(block, 0).read({
+    line: 0,
+    start: 0,
+    end: text.indexOf("\n"),
+  });
   assert.ok(typeof first !== "string");
-  const shapes = new LineShapeCache();
+  const shapes = new ValidLinePatternCache();
   const all = new PointTimeRange();
   shapes.begin(block);
   shapes.remember(first, { seconds: { from: 0, to: 100 }, all, fields: [new PointTimeRange()] });

@@ -6,9 +6,9 @@
 import { precisionOf } from "../../models/series/catalog/precision.ts";
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { binaryStringAt } from "../../models/series/lines/line-scan.ts";
-import type { LineBlock, PointLine } from "./line-blocks.ts";
-import type { LinePoint } from "./line-points.ts";
-import type { PointTarget } from "./point-sink.ts";
+import type { LineProtocolBlock, PointLineByteRange } from "./line-blocks.ts";
+import type { LineProtocolPoint } from "./line-points.ts";
+import type { PointWriteDestination } from "./point-sink.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { PointTimeRange } from "./stored-points.ts";
 
@@ -31,7 +31,7 @@ const values: Readonly<Record<FieldKind, string>> = {
 };
 
 /** The state to remember for an accepted line, so that similar lines can skip parsing. */
-export interface AcceptedLineInfo {
+export interface ValidLineCacheEntry {
   /** The half-open range of Unix seconds in which the same rules apply. */
   readonly seconds: { readonly from: number; readonly to: number };
   /** The range of timestamps seen in the measurement. */
@@ -40,22 +40,22 @@ export interface AcceptedLineInfo {
   readonly fields: readonly PointTimeRange[];
 }
 
-interface Shape extends Omit<AcceptedLineInfo, "seconds"> {
+interface Shape extends Omit<ValidLineCacheEntry, "seconds"> {
   readonly pattern: RegExp;
   readonly from: bigint;
   readonly to: bigint;
 }
 
-export class LineShapeCache {
+export class ValidLinePatternCache {
   /** The known shapes, keyed by the raw text of the measurement and tags. */
   readonly #shapes = new Map<string, Shape>();
   readonly #patterns = new Map<string, RegExp>();
-  #target: PointTarget | undefined;
+  #target: PointWriteDestination | undefined;
   #unitNs = 1n;
   #bytes: Buffer = Buffer.alloc(0);
   #text = "";
 
-  begin({ target, bytes }: LineBlock): void {
+  begin({ target, bytes }: LineProtocolBlock): void {
     const isSame = target.database === this.#target?.database;
     if (!isSame || target.policy !== this.#target?.policy) this.#shapes.clear();
     if (bytes !== this.#bytes) this.#text = bytes.toString("latin1");
@@ -68,7 +68,7 @@ export class LineShapeCache {
    * Returns true, and records the timestamp, if the line matches a known shape and cannot overwrite
    * an earlier point.
    */
-  accepts({ start, end }: PointLine): boolean {
+  accepts({ start, end }: PointLineByteRange): boolean {
     const keyEnd = this.#text.slice(start, end).indexOf(" ") + start;
     const shape = this.#shapes.get(this.#text.slice(start, keyEnd));
     if (shape === undefined) return false;
@@ -83,10 +83,10 @@ export class LineShapeCache {
     return true;
   }
 
-  remember({ parts, fields }: LinePoint, { seconds, ...spans }: AcceptedLineInfo): void {
+  remember({ parts, fields }: LineProtocolPoint, { seconds, ...spans }: ValidLineCacheEntry): void {
     const key = binaryStringAt(this.#bytes, parts.key.start, parts.key.end);
-    const hasRoom = this.#shapes.size < SHAPES_MAX || this.#shapes.has(key);
-    if (!hasRoom || fields.length > FIELDS_MAX || seconds.to > SECONDS_MAX) return;
+    const hasCapacity = this.#shapes.size < SHAPES_MAX || this.#shapes.has(key);
+    if (!hasCapacity || fields.length > FIELDS_MAX || seconds.to > SECONDS_MAX) return;
     if (key.includes("\\") || !fields.every(({ name }) => /^\w+$/.test(name))) return;
     // Shorter timestamps may be in the wrong unit, so they go to the slow path, which counts them.
     const digits = this.#target?.precision === undefined ? 17 : 1;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { checkLastChunk, mergeQueryChunks } from "./merge-query-chunks.ts";
+import { throwIfResponseTruncated, mergeQueryChunks } from "./merge-query-chunks.ts";
 
 test("mergeQueryChunks() joins the chunks of tables, and notices a missing end", () => {
   const chunks = fc.array(fc.array(fc.nat(), { minLength: 1 }), { minLength: 1, maxLength: 3 });
@@ -20,7 +20,10 @@ test("mergeQueryChunks() joins the chunks of tables, and notices a missing end",
     assert.deepEqual(whole, { results: [{ series, partial: false }] });
     const first = lines.slice(0, cut % lines.length);
     assert.throws(() => mergeQueryChunks(first.join("\n"), "it"), /it sends only a partial answer/);
-    assert.throws(() => checkLastChunk(first.at(-1) ?? "", "it"), /only a partial answer/);
+    assert.throws(
+      () => throwIfResponseTruncated(first.at(-1) ?? "", "it"),
+      /only a partial answer/,
+    );
   });
   fc.assert(property, { seed: testSeed, numRuns: rounds(100, 10_000) });
 });

@@ -42,7 +42,7 @@ export function mergeQueryChunks(text: string, server: string): string {
 }
 
 /** Throws if the last line of a response shows that the response is incomplete. */
-export function checkLastChunk(line: string, server: string): void {
+export function throwIfResponseTruncated(line: string, server: string): void {
   if (line === "" || chunkOf(line, server).results?.some(isPartial)) throw truncated(server);
 }
 

@@ -9,7 +9,7 @@ import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
-import { checkDocument, readField } from "../../bson/read.ts";
+import { validateBsonDocument, readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { subdocumentOf } from "./document-fields.ts";
@@ -18,7 +18,7 @@ import { listCollections, listIndexes } from "./mongo-definitions.ts";
 import type { CollectionDefinition, ListedCollection } from "./mongo-definitions.ts";
 import { isSkippedCollection, isInternalDatabase } from "./mongo-internals.ts";
 import { readSourceBytes } from "./source-bytes.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -35,7 +35,7 @@ export interface CollectionSelection {
   /** The database to read, or undefined for all databases. */
   readonly wanted: string | undefined;
   /** The tally to which unreadable collections are reported. */
-  readonly tally: TransferTally;
+  readonly tally: TransferProgressTracker;
 }
 
 export interface DocumentWithPosition {
@@ -98,8 +98,8 @@ async function* foundById(
 ): AsyncGenerator<DocumentWithPosition, void, undefined> {
   const last = after === undefined ? undefined : toDriverDocument(Buffer.from(after, "base64"));
   // Compare inside $expr, because a plain $gt would find only ids of the same BSON type.
-  const isBehind = { $expr: { $gt: ["$_id", { $literal: last?.get("_id") }] } };
-  const filter = last === undefined ? {} : isBehind;
+  const afterLastIdFilter = { $expr: { $gt: ["$_id", { $literal: last?.get("_id") }] } };
+  const filter = last === undefined ? {} : afterLastIdFilter;
   for await (const document of asRawCursor(
     collection.find(filter, { raw: true, sort: { _id: 1 } }),
   )) {
@@ -142,14 +142,17 @@ export async function* readDumpCollections(
     for (const [encoded, files] of await filesIn(join(folder, each), oplog)) {
       if (isSkippedCollection(database, nameOf(encoded), wanted)) continue;
       const collection = await dumpedCollection({ database, name: nameOf(encoded) }, files);
-      const place = `Collection ${database}.${collection.name}`;
+      const collectionRef = `Collection ${database}.${collection.name}`;
       if (collection.type === "timeseries") {
         const reason = "a dump has time series in a form of their own";
-        tally.refuse(place, `${reason}: import from the running server`);
+        tally.refuse(collectionRef, `${reason}: import from the running server`);
         continue;
       }
       if (files.bson === undefined && collection.type !== "view") {
-        tally.refuse(place, `the dump lacks its documents: expected the file ${encoded}.bson`);
+        tally.refuse(
+          collectionRef,
+          `the dump lacks its documents: expected the file ${encoded}.bson`,
+        );
       }
       yield collection;
     }
@@ -180,13 +183,14 @@ async function filesIn(folder: string, oplog: string | undefined): Promise<Map<s
 }
 
 async function dumpedCollection(
-  place: Pick<MongoCollection, "database" | "name">,
+  collectionRef: Pick<MongoCollection, "database" | "name">,
   { bson, metadata }: DumpFiles,
 ): Promise<MongoCollection> {
   const documents = (after?: string) => (bson === undefined ? none() : foundInFile(bson, after));
-  if (metadata !== undefined) return { ...place, ...(await definitionIn(metadata)), documents };
+  if (metadata !== undefined)
+    return { ...collectionRef, ...(await definitionIn(metadata)), documents };
   const definition = { type: "collection", options: new Map(), indexes: [] };
-  return { ...place, ...definition, lacksDefinition: true, documents };
+  return { ...collectionRef, ...definition, lacksDefinition: true, documents };
 }
 
 /**
@@ -272,7 +276,7 @@ export async function* readBsonDocuments(
 
 function checked(document: Buffer, file: string): Buffer {
   try {
-    checkDocument(document);
+    validateBsonDocument(document);
     return document;
   } catch (cause) {
     if (!isCronosError(cause)) throw cause;

@@ -57,11 +57,11 @@ async function connected(url: string, what: string, waitMs: number): Promise<Mon
   try {
     return await new MongoClient(url, { serverSelectionTimeoutMS: waitMs }).connect();
   } catch (error) {
-    const text = `No answer from ${displayUrl(url)} (${what}): ${messageOf(error)}`;
+    const text = `No answer from ${displayUrl(url)} (${what}): ${mongoErrorMessage(error)}`;
     throw new CronosError("UNAVAILABLE", text, { cause: error });
   }
 }
 
-export function messageOf(error: unknown): string {
+export function mongoErrorMessage(error: unknown): string {
   return isError(error) ? error.message : String(error);
 }

@@ -6,9 +6,9 @@
 import { MongoServerError } from "mongodb";
 import type { Db } from "mongodb";
 import { CronosError } from "../../base/errors.ts";
-import type { CollectionTarget } from "./copy-collection.ts";
+import type { CollectionCopyDestination } from "./copy-collection.ts";
 import { withoutFields } from "./document-fields.ts";
-import { DocumentRules } from "./document-rules.ts";
+import { DocumentConstraintChecker } from "./document-rules.ts";
 import { asRawCursor } from "./driver-document.ts";
 import { documentLabel } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
@@ -21,8 +21,8 @@ import {
 import type { CollectionDefinition } from "./mongo-definitions.ts";
 import { toOrdinaryCollection } from "./mongo-timeseries.ts";
 import { compareWithStored } from "./stored-documents.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { noteUncheckedRules } from "./unchecked-limits.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { reportRulesSkippedByDryRun } from "./unchecked-limits.ts";
 
 const UNAUTHORIZED = 13;
 
@@ -31,19 +31,19 @@ interface Dependencies {
   readonly db: Db;
   /** The real target database, or undefined if the server is not running. */
   readonly stored: Db | undefined;
-  readonly tally: TransferTally;
+  readonly tally: TransferProgressTracker;
 }
 
 export async function createDryRunTarget(
   parts: Dependencies,
   collection: MongoCollection,
-): Promise<CollectionTarget> {
+): Promise<CollectionCopyDestination> {
   const { db, stored, tally } = parts;
   const { database, name } = collection;
   const existing = await mirror(parts, collection);
   const { options = new Map(), indexes = [] } = existing ?? {};
   const names = new Set(indexes.map((index) => index.get("name")));
-  const rules = new DocumentRules({
+  const rules = new DocumentConstraintChecker({
     place: `${database}.${name}`,
     // Ignore the target's validator if the source has one, because the real import then bypasses
     // it.
@@ -58,7 +58,7 @@ export async function createDryRunTarget(
     if (fault !== undefined) tally.refuse(documentLabel(collection, document), fault);
     return fault === undefined;
   };
-  const sender: CollectionTarget["sender"] = (batch) => async () => {
+  const sender: CollectionCopyDestination["sender"] = (batch) => async () => {
     const valid = batch.filter((each) => passes(each, rules.validationError(each)));
     const found = stored && (await compareWithStored(stored.collection(name), valid));
     const taken = new Set(found === undefined ? [] : [...found.same, ...found.different]);
@@ -66,12 +66,12 @@ export async function createDryRunTarget(
       if (taken.has(each)) continue;
       if (rules.isEmpty || passes(each, await rules.conflict(each))) tally.wrote(1);
     }
-    noteUncheckedRules(tally, rules.unchecked());
+    reportRulesSkippedByDryRun(tally, rules.unchecked());
     return [...taken];
   };
   const indexFault = async (index: string): Promise<string | undefined> => {
     const fault = await rules.indexFault(index);
-    noteUncheckedRules(tally, rules.unchecked());
+    reportRulesSkippedByDryRun(tally, rules.unchecked());
     return fault;
   };
   return { db, stored, sender, indexFault, isDryRun: true };
@@ -92,7 +92,9 @@ async function mirror(
     return { ...about, indexes };
   } catch (error) {
     if (!isUnauthorized(error)) throw error;
-    noteUncheckedRules(tally, [`the options and indexes of ${database}.${name} (no access)`]);
+    reportRulesSkippedByDryRun(tally, [
+      `the options and indexes of ${database}.${name} (no access)`,
+    ]);
     return undefined;
   }
 }

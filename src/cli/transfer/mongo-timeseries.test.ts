@@ -3,19 +3,22 @@ import { test } from "node:test";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { toOrdinaryCollection, measurementsOf } from "./mongo-timeseries.ts";
+import { toOrdinaryCollection, readTimeseriesDocuments } from "./mongo-timeseries.ts";
 
 const options = parseExtendedDocument('{"timeseries":{"timeField":"t"},"expireAfterSeconds":60}');
 const definition = { type: "timeseries", options, indexes: [] };
 
-test("measurementsOf() gives the same _ids in whatever order it reads", async () => {
+test("readTimeseriesDocuments() gives the same _ids in whatever order it reads", async () => {
   const read = async (texts: readonly string[]): Promise<string[]> => {
     async function* documents() {
       for (const text of texts) yield { document: encodeDocument(parseExtendedDocument(text)) };
     }
     const found: string[] = [];
     await runAndSummarize(async (tally) => {
-      const all = measurementsOf({ ...definition, database: "d", name: "c", documents }, tally);
+      const all = readTimeseriesDocuments(
+        { ...definition, database: "d", name: "c", documents },
+        tally,
+      );
       for await (const { document } of all) found.push(printExtendedJson(document));
     });
     return found;

@@ -16,7 +16,7 @@ import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.
 import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
 import type { CollectionDefinition } from "./mongo-definitions.ts";
 import { ExternalLineSorter } from "./external-line-sorter.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 export function isTimeseries({ options }: CollectionDefinition): boolean {
   return options.has("timeseries");
@@ -55,9 +55,9 @@ export function toOrdinaryCollection(
  * measurements may still share an _id, because only the target knows which of them is already
  * stored under it.
  */
-export async function* measurementsOf(
+export async function* readTimeseriesDocuments(
   collection: MongoCollection,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): AsyncGenerator<DocumentWithPosition, void> {
   const lines = new ExternalLineSorter();
   const timeField = timeFieldOf(collection);
@@ -82,16 +82,16 @@ export async function* measurementsOf(
       } else {
         const isKept = copy === 0 && hasValidId(document);
         if (!isKept || key === last.key) shared++;
-        yield { document: isKept ? document : withUniqueId(document, copy) };
+        yield { document: isKept ? document : withUniqueMeasurementId(document, copy) };
       }
       last = { key, digest, copy };
     }
   } finally {
     lines.close();
   }
-  const place = `${collection.database}.${collection.name}`;
+  const collectionLabel = `${collection.database}.${collection.name}`;
   const note = (count: number, text: string): void => {
-    if (count > 0) tally.note(`${place}: ${pluralize(count, "measurements")} ${text}`);
+    if (count > 0) tally.note(`${collectionLabel}: ${pluralize(count, "measurements")} ${text}`);
   };
   note(missing, "without an _id: an ObjectId is derived from the content");
   note(shared, "with a repeated or invalid _id: it becomes {id, digest}");
@@ -117,7 +117,7 @@ function hasValidId(measurement: Buffer): boolean {
  * Gives a measurement a unique compound _id. `copy` is the number of identical measurements before
  * it.
  */
-export function withUniqueId(measurement: Buffer, copy = 0): Buffer {
+export function withUniqueMeasurementId(measurement: Buffer, copy = 0): Buffer {
   const document = readDocument(measurement);
   const id = document.get("_id") ?? null;
   const digest = documentDigest(document);

@@ -5,13 +5,13 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { Decimal128 } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { needsUint64 } from "./cell-numbers.ts";
-import { cellForMessage } from "./conversions.ts";
-import type { ConversionCallback } from "./conversions.ts";
+import { formatCellForMessage } from "./conversions.ts";
+import type { CellConversionListener } from "./conversions.ts";
 import {
   findSubMillisecondDates,
-  findDuplicateMember,
-  withExactNumbers,
-  withPreciseDatesAsText,
+  findDuplicateJsonKey,
+  wrapInexactNumbersAsDecimals,
+  subMillisecondDatesToText,
 } from "./json-losses.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
@@ -41,7 +41,7 @@ export function openNdjsonSource(
 function rowOf(
   json: string,
   line: number,
-  { count, isSeries }: { readonly count: ConversionCallback; readonly isSeries: boolean },
+  { count, isSeries }: { readonly count: CellConversionListener; readonly isSeries: boolean },
 ): SourceRow | RefusedRow | undefined {
   if (json === "") return undefined;
   if (line === 1 && json.startsWith("[")) {
@@ -50,11 +50,12 @@ function rowOf(
   }
   try {
     const document = parseExtendedDocument(json, { what: "It", line });
-    const twice = findDuplicateMember(json);
-    if (twice !== undefined) return { line, reason: `it has two fields ${cellForMessage(twice)}` };
+    const twice = findDuplicateJsonKey(json);
+    if (twice !== undefined)
+      return { line, reason: `it has two fields ${formatCellForMessage(twice)}` };
     if (isSeries) return { line, document: pointValues(json, document) };
     for (const date of findSubMillisecondDates(json)) count("", "truncated", date);
-    const exact = withExactNumbers(json, (digits) => count("", "asDecimal", digits));
+    const exact = wrapInexactNumbersAsDecimals(json, (digits) => count("", "asDecimal", digits));
     return { line, document: exact === json ? document : parseExtendedDocument(exact) };
   } catch (error) {
     return { line, reason: toCronosError(error).message };
@@ -66,7 +67,7 @@ function rowOf(
  * documents cannot.
  */
 function pointValues(json: string, parsed: BsonDocument): BsonDocument {
-  const exact = withExactNumbers(withPreciseDatesAsText(json), () => {}, true);
+  const exact = wrapInexactNumbersAsDecimals(subMillisecondDatesToText(json), () => {}, true);
   if (exact === json) return parsed;
   const members = Array.from(parseExtendedDocument(exact), ([name, value]) => {
     const digits = value instanceof Decimal128 ? printDecimal(value) : "";

@@ -8,7 +8,7 @@ import { BSON } from "mongodb";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { reportUnappliedOplog } from "./oplog-file.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const write = fc.record({
   op: fc.constantFrom("i", "u", "d", "n"),
@@ -20,7 +20,7 @@ test("reportUnappliedOplog() counts each write, also in transactions, and refuse
   t.after(() => rmSync(folder, { recursive: true }));
   const refusedOf = async (bytes: Buffer): Promise<number> => {
     writeFileSync(join(folder, "oplog.bson"), bytes);
-    const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
+    const tally = new TransferProgressTracker("documents", { write: undefined, now: () => 0 });
     await reportUnappliedOplog(folder, undefined, tally);
     return tally.refused;
   };

@@ -9,7 +9,7 @@ import { pluralize } from "./pluralize.ts";
 import { readBsonDocuments, findOplogFile } from "./mongo-collections.ts";
 import { isSkippedCollection } from "./mongo-internals.ts";
 import { readSourceBytes } from "./source-bytes.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const REASON =
   "oplog.bson, with the writes made during the dump, is not applied. Restore the dump " +
@@ -19,18 +19,18 @@ const REASON =
 export async function reportUnappliedOplog(
   folder: string,
   wanted: string | undefined,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const path = await findOplogFile(folder);
   if (path === undefined) return;
   const counts = new Map<string, number>();
   for await (const entry of readBsonDocuments(readSourceBytes(path), "oplog.bson")) {
-    for (const place of writtenCollections((name) => readField(entry, name))) {
-      const [database = "", ...parts] = place.split(".");
+    for (const qualifiedName of writtenCollections((name) => readField(entry, name))) {
+      const [database = "", ...parts] = qualifiedName.split(".");
       // Strip the "system.buckets." prefix, under which the oplog lists writes to a time series.
       const name = parts.join(".").replace(/^system\.buckets\./, "");
       if (!isSkippedCollection(database, name, wanted))
-        counts.set(place, (counts.get(place) ?? 0) + 1);
+        counts.set(qualifiedName, (counts.get(qualifiedName) ?? 0) + 1);
     }
   }
   for (const [place, count] of counts) {

@@ -16,7 +16,7 @@ export type WriteText = (text: string) => Promise<void>;
 type Write = (part: string | Buffer) => Promise<void>;
 
 /** Calls `run` with a function that writes to `file`. `-` stands for standard output. */
-export async function withOutput(
+export async function withOutputFileWriter(
   file: string,
   run: (write: Write) => Promise<void>,
 ): Promise<void> {

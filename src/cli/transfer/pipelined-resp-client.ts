@@ -10,9 +10,9 @@ import {
   ConnectionError,
   describeConnectionError,
 } from "../connection-error.ts";
-import { ReplyReader, RespError } from "../reply-reader.ts";
+import { RespReplyParser, RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import { rateLimitWaitMs } from "./rate-wait.ts";
+import { parseRateLimitWaitMs } from "./rate-wait.ts";
 
 export type RespCommand = readonly (string | Buffer | number)[];
 
@@ -33,7 +33,7 @@ interface LinkOptions {
 export class PipelinedRespClient {
   readonly #socket: Socket;
   readonly #displayAddress: string;
-  readonly #reader: ReplyReader;
+  readonly #reader: RespReplyParser;
   /**
    * The replies that have not been consumed yet. The socket is paused while there are more than
    * expected.
@@ -46,7 +46,7 @@ export class PipelinedRespClient {
   private constructor(socket: Socket, shown: string, isRaw: boolean) {
     this.#socket = socket;
     this.#displayAddress = shown;
-    this.#reader = new ReplyReader({ isRaw });
+    this.#reader = new RespReplyParser({ isRaw });
     socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
     socket.on("data", (part: Buffer) => this.#receive(part));
     socket.on("error", (error) => this.close(describeConnectionError(error)));
@@ -115,7 +115,7 @@ export class PipelinedRespClient {
    */
   async run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
     const waitOf = (reply: RespReply | undefined): number | undefined => {
-      return reply instanceof RespError ? rateLimitWaitMs(reply.message) : undefined;
+      return reply instanceof RespError ? parseRateLimitWaitMs(reply.message) : undefined;
     };
     let done: readonly RespReply[] = [];
     for (;;) {

@@ -2,7 +2,7 @@
  * Sends one batch while the caller prepares the next. Only one batch is in flight, so points or
  * documents with the same identity arrive in input order.
  */
-export class PipelinedSender {
+export class BackgroundBatchSender {
   #sending: Promise<void> = Promise.resolve();
 
   /**

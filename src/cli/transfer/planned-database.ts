@@ -7,10 +7,10 @@
 import type { Statement } from "../../influxql/ast.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import { normalizeShardDuration } from "../../models/series/catalog/retention-policy.ts";
-import { quotedName } from "./series-schema.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import { quoteInfluxIdentifier } from "./series-schema.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
-export interface PlannedRetentionPolicy {
+export interface PredictedRetentionPolicy {
   readonly name: string;
   /** The retention period, or 0 for unlimited. */
   readonly durationNs: bigint;
@@ -26,24 +26,24 @@ export interface SourceRetentionPolicy {
 }
 
 interface DatabaseState {
-  readonly policies: readonly PlannedRetentionPolicy[];
+  readonly policies: readonly PredictedRetentionPolicy[];
   readonly defaultPolicy: string;
   /** The existing measurements, or undefined if the import creates the database. */
   readonly measurements?: ReadonlySet<string>;
 }
 
-export function plannedPolicyOf(
+export function predictRetentionPolicy(
   name: string,
   durationNs = 0n,
   groupNs?: bigint,
-): PlannedRetentionPolicy {
+): PredictedRetentionPolicy {
   return { name, durationNs, groupNs: normalizeShardDuration(groupNs, durationNs) };
 }
 
-export const autogenPolicy = plannedPolicyOf("autogen");
+export const autogenPolicy = predictRetentionPolicy("autogen");
 
-export class PlannedDatabase {
-  readonly policies: Map<string, PlannedRetentionPolicy>;
+export class PredictedDatabaseSchema {
+  readonly policies: Map<string, PredictedRetentionPolicy>;
   readonly measurements: ReadonlySet<string> | undefined;
   defaultPolicy: string;
   readonly #name: string;
@@ -69,11 +69,11 @@ export class PlannedDatabase {
    * Returns the statements that define the policy. A difference that may not be applied is counted
    * as rejected.
    */
-  define(wanted: SourceRetentionPolicy, tally: TransferTally): Statement[] {
+  define(wanted: SourceRetentionPolicy, tally: TransferProgressTracker): Statement[] {
     const { name, durationNs, shardDurationNs } = wanted;
     const known = this.policies.get(name);
     const groupNs = shardDurationNs || known?.groupNs;
-    const policy = plannedPolicyOf(name, durationNs ?? known?.durationNs, groupNs);
+    const policy = predictRetentionPolicy(name, durationNs ?? known?.durationNs, groupNs);
     const parts = { name, database: this.#name, replication: 1 };
     const durations = { durationNs: policy.durationNs, shardDurationNs: policy.groupNs };
     const alter = { kind: "alter retention policy", ...parts, ...durations } as const;
@@ -82,15 +82,19 @@ export class PlannedDatabase {
       statements.push({ ...alter, kind: "create retention policy", isDefault: false });
     } else if (!isSame(known, policy)) {
       const statement = { ...alter, isDefault: false };
-      const place = `Retention policy ${name} of ${this.#name}`;
-      const change = { place, stored: "has other durations", fix: printStatement(statement) };
+      const policyLabel = `Retention policy ${name} of ${this.#name}`;
+      const change = {
+        place: policyLabel,
+        stored: "has other durations",
+        fix: printStatement(statement),
+      };
       if (this.#allows(change, tally)) statements.push(statement);
     }
     if (statements.length > 0) this.policies.set(name, policy);
     if (!wanted.isDefault || this.defaultPolicy === name) return statements;
-    const fix = `ALTER RETENTION POLICY ${quotedName(name)} ON ${quotedName(this.#name)} DEFAULT`;
-    const place = `Default retention policy ${name} of ${this.#name}`;
-    const change = { place, stored: `has the default ${this.defaultPolicy}`, fix };
+    const fix = `ALTER RETENTION POLICY ${quoteInfluxIdentifier(name)} ON ${quoteInfluxIdentifier(this.#name)} DEFAULT`;
+    const policyLabel = `Default retention policy ${name} of ${this.#name}`;
+    const change = { place: policyLabel, stored: `has the default ${this.defaultPolicy}`, fix };
     if (this.defaultPolicy !== "" && !this.#allows(change, tally)) return statements;
     this.defaultPolicy = name;
     const unchanged = { durationNs: undefined, shardDurationNs: undefined, replication: undefined };
@@ -99,7 +103,7 @@ export class PlannedDatabase {
 
   #allows(
     { place, stored, fix }: Readonly<Record<"place" | "stored" | "fix", string>>,
-    tally: TransferTally,
+    tally: TransferProgressTracker,
   ): boolean {
     if (this.#mayChange) {
       if (this.measurements !== undefined) tally.note(`${place}: applies to the empty database`);
@@ -111,6 +115,6 @@ export class PlannedDatabase {
   }
 }
 
-function isSame(a: PlannedRetentionPolicy, b: PlannedRetentionPolicy): boolean {
+function isSame(a: PredictedRetentionPolicy, b: PredictedRetentionPolicy): boolean {
   return a.durationNs === b.durationNs && a.groupNs === b.groupNs;
 }

@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fieldText, tagsText, widenColumnType } from "./point-format.ts";
+import {
+  formatLineProtocolField,
+  formatLineProtocolTags,
+  widenColumnType,
+} from "./point-format.ts";
 
-test("tagsText() is the same for every order of the columns", () => {
-  assert.equal(tagsText(Object.entries({ b: "1", c: "", a: "x y" })), ",a=x\\ y,b=1");
+test("formatLineProtocolTags() is the same for every order of the columns", () => {
+  assert.equal(formatLineProtocolTags(Object.entries({ b: "1", c: "", a: "x y" })), ",a=x\\ y,b=1");
 });
 
 test("widenColumnType() holds every value of a column", () => {
@@ -11,7 +15,7 @@ test("widenColumnType() holds every value of a column", () => {
   assert.equal(widenColumnType("float", "error"), "string");
 });
 
-test("fieldText() refuses what the server would refuse", () => {
-  assert.throws(() => fieldText("v", Infinity, "float"), /v is Infinity/);
-  assert.throws(() => fieldText("v", -1, "unsigned"), /type unsigned/);
+test("formatLineProtocolField() refuses what the server would refuse", () => {
+  assert.throws(() => formatLineProtocolField("v", Infinity, "float"), /v is Infinity/);
+  assert.throws(() => formatLineProtocolField("v", -1, "unsigned"), /type unsigned/);
 });

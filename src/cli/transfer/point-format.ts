@@ -7,8 +7,12 @@ import { BsonDate, Decimal128, Double, isNumeric, ObjectId } from "../../bson/ty
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { NanosecondDate } from "./cell-dates.ts";
 import { fitsFloat } from "./cell-numbers.ts";
-import type { ConversionCallback } from "./conversions.ts";
-import { escapedKey, quoteStringField, stringWithSignedZero } from "./line-protocol.ts";
+import type { CellConversionListener } from "./conversions.ts";
+import {
+  escapeLineProtocolKey,
+  quoteStringField,
+  stringifyKeepingNegativeZero,
+} from "./line-protocol.ts";
 import { isIntegerValue, timeOfRow } from "./row-times.ts";
 import type { TimeColumns } from "./row-times.ts";
 import type { FieldKind } from "./series-schema.ts";
@@ -18,7 +22,7 @@ export type PointColumnType = "tag" | FieldKind;
 
 const numberTypes: readonly string[] = ["float", "integer", "unsigned"];
 
-export interface PointLayout {
+export interface RowToPointMapping {
   readonly times: TimeColumns;
   readonly types: ReadonlyMap<string, PointColumnType>;
 }
@@ -49,8 +53,8 @@ export function widenColumnType(
 /** Converts a row to a point. Throws INVALID_ARGUMENT if that is not possible. */
 export function rowToPoint(
   row: BsonDocument,
-  layout: PointLayout,
-  count: ConversionCallback,
+  layout: RowToPointMapping,
+  count: CellConversionListener,
 ): Point {
   const { times, types } = layout;
   const time = timeOfRow(row, times, count);
@@ -63,8 +67,8 @@ export function rowToPoint(
     const type = types.get(name) ?? "tag";
     if (type === "tag") tags.push([name, plainText(value)]);
     else {
-      const text = fieldText(name, value, type);
-      pairs.push(`${escapedKey(name)}=${text}`);
+      const text = formatLineProtocolField(name, value, type);
+      pairs.push(`${escapeLineProtocolKey(name)}=${text}`);
       const stored = type === "string" ? plainText(value) : valueIn(text);
       fields.push({ name, kind: type, value: stored });
     }
@@ -74,7 +78,7 @@ export function rowToPoint(
     if (type === "string" && typeof value !== "string") count(name, "asText", plainText(value));
   }
   if (fields.length === 0) throw refusal("it has no field besides time and tags");
-  return { tags, fields, time, text: `${tagsText(tags)} ${pairs.join(",")} ${time}` };
+  return { tags, fields, time, text: `${formatLineProtocolTags(tags)} ${pairs.join(",")} ${time}` };
 }
 
 /** Parses a line protocol number or boolean. */
@@ -83,15 +87,19 @@ function valueIn(text: string): number | bigint | boolean {
   return /[iu]$/.test(text) ? BigInt(text.slice(0, -1)) : Number(text);
 }
 
-export function tagsText(tags: readonly (readonly [string, string])[]): string {
+export function formatLineProtocolTags(tags: readonly (readonly [string, string])[]): string {
   const filled = tags.filter(([, value]) => value !== "");
   return filled
-    .map(([name, value]) => `,${escapedKey(name)}=${escapedKey(value)}`)
+    .map(([name, value]) => `,${escapeLineProtocolKey(name)}=${escapeLineProtocolKey(value)}`)
     .sort()
     .join("");
 }
 
-export function fieldText(name: string, value: BsonValue, type: PointColumnType): string {
+export function formatLineProtocolField(
+  name: string,
+  value: BsonValue,
+  type: PointColumnType,
+): string {
   if (type === "string") return quoteStringField(plainText(value));
   if (type === "boolean" && typeof value === "boolean") return String(value);
   if (type === "integer" && widenColumnType(undefined, value) === type) return `${String(value)}i`;
@@ -99,7 +107,7 @@ export function fieldText(name: string, value: BsonValue, type: PointColumnType)
     return `${String(value)}u`;
   if (type === "float" && isNumeric(value)) {
     const number = value instanceof Decimal128 ? decimalToDouble(value) : Number(plainText(value));
-    if (Number.isFinite(number)) return stringWithSignedZero(number);
+    if (Number.isFinite(number)) return stringifyKeepingNegativeZero(number);
   }
   const how = type === "integer" ? `; --types '${name}=float' is for a new field` : "";
   throw refusal(`${name} is ${plainText(value)}, and the field has the type ${type}${how}`);
@@ -108,13 +116,13 @@ export function fieldText(name: string, value: BsonValue, type: PointColumnType)
 function plainText(value: BsonValue): string {
   if (value instanceof ObjectId) return value.hex;
   if (value instanceof Decimal128) return printDecimal(value);
-  if (value instanceof Double) return stringWithSignedZero(value.value);
+  if (value instanceof Double) return stringifyKeepingNegativeZero(value.value);
   if (value instanceof BsonDate) {
     const ns =
       value instanceof NanosecondDate && value.ns > 0 ? String(value.ns).padStart(6, "0") : "";
     return new Date(value.ms).toISOString().replace("Z", `${ns}Z`);
   }
-  if (typeof value !== "object") return stringWithSignedZero(value);
+  if (typeof value !== "object") return stringifyKeepingNegativeZero(value);
   throw refusal("points have no lists, objects and other types of documents");
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PointOverwriteDetector, STORED_POINT_LINE } from "./point-overwrites.ts";
+import { PointOverwriteDetector, LINE_NUMBER_FOR_STORED_POINTS } from "./point-overwrites.ts";
 
 test("PointOverwriteDetector finds a row that is replaced much later", () => {
   const overwrites = new PointOverwriteDetector([]);
@@ -10,7 +10,7 @@ test("PointOverwriteDetector finds a row that is replaced much later", () => {
   for (let line = 1; line <= 25_000; line++) add(line, "1", line);
   add(1, "2", 25_001);
   add(2, "1", 25_002);
-  add(3, "9", STORED_POINT_LINE);
+  add(3, "9", LINE_NUMBER_FOR_STORED_POINTS);
   const lost: number[] = [];
   const found = overwrites.find((line, by) => lost.push(line, by));
   overwrites.close();

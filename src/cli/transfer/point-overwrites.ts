@@ -3,11 +3,11 @@
  * are sorted on disk, so the input may have any size and order.
  */
 import { pluralize } from "./pluralize.ts";
-import { sortableNumber, ExternalLineSorter } from "./external-line-sorter.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import { zeroPadForSorting, ExternalLineSorter } from "./external-line-sorter.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 /** The placeholder line number for a point that is already on the server. */
-export const STORED_POINT_LINE = 0;
+export const LINE_NUMBER_FOR_STORED_POINTS = 0;
 const SAMPLE_ROWS_MAX = 2000;
 const SAMPLE_CHARACTERS_MAX = 1024 * 1024;
 const DISTINCT_MAX = 10_000;
@@ -15,7 +15,7 @@ const LOST_SHOWN_MAX = 10;
 
 type Fields = readonly (readonly [name: string, value: string])[];
 
-export interface ComparedPoint {
+export interface PointForOverwriteCheck {
   /** The key of the point's series. */
   readonly tags: string;
   readonly time: bigint;
@@ -51,10 +51,10 @@ export class PointOverwriteDetector {
     this.#distinct = new Map(candidates.map((name) => [name, new Set()]));
   }
 
-  add({ tags, time, fields }: ComparedPoint, line: number): void {
+  add({ tags, time, fields }: PointForOverwriteCheck, line: number): void {
     const key = JSON.stringify(`${tags} ${time}`);
-    this.#lines.add([key, sortableNumber(line), JSON.stringify(fields)].join("\t"));
-    for (const [name, value] of line === STORED_POINT_LINE ? [] : fields) {
+    this.#lines.add([key, zeroPadForSorting(line), JSON.stringify(fields)].join("\t"));
+    for (const [name, value] of line === LINE_NUMBER_FOR_STORED_POINTS ? [] : fields) {
       const values = this.#distinct.get(name);
       if (values !== undefined && values.size <= DISTINCT_MAX) values.add(value.slice(0, 64));
     }
@@ -77,12 +77,12 @@ export class PointOverwriteDetector {
     for (const { key, place, line, json, previous } of this.#shared()) {
       if (place === 0) endPoint();
       const fields = JSON.parse(json) as Fields;
-      if (line === STORED_POINT_LINE) {
+      if (line === LINE_NUMBER_FOR_STORED_POINTS) {
         stored = fields;
         continue;
       }
       const row = { line, own: fields.length, isLost: false };
-      if (previous !== STORED_POINT_LINE) found.merged++;
+      if (previous !== LINE_NUMBER_FOR_STORED_POINTS) found.merged++;
       for (const [name, value] of fields) {
         const before = latest.get(name);
         latest.set(name, { value, row });
@@ -93,8 +93,8 @@ export class PointOverwriteDetector {
           onLost(before.row.line, line);
         } else if (--before.row.own === 0) found.repeated++;
       }
-      const hasRoom = rows < SAMPLE_ROWS_MAX && characters < SAMPLE_CHARACTERS_MAX;
-      if (!hasRoom) continue;
+      const hasCapacity = rows < SAMPLE_ROWS_MAX && characters < SAMPLE_CHARACTERS_MAX;
+      if (!hasCapacity) continue;
       sample.set(key, [...(sample.get(key) ?? []), fields]);
       rows = rows + 1;
       characters = characters + json.length;
@@ -107,12 +107,12 @@ export class PointOverwriteDetector {
    * Works like find(), and also returns a `report` function, which counts the overwritten rows as
    * rejected and shows `advice`.
    */
-  examine(advice: string): OverwriteCounts & { report(tally: TransferTally): void } {
+  examine(advice: string): OverwriteCounts & { report(tally: TransferProgressTracker): void } {
     const shown: (readonly [number, number])[] = [];
     const found = this.find((line, by) => {
       if (shown.length < LOST_SHOWN_MAX) shown.push([line, by]);
     });
-    const report = (tally: TransferTally): void => {
+    const report = (tally: TransferProgressTracker): void => {
       for (const [line, by] of shown) {
         tally.refuse(`Line ${line}`, `line ${by} replaces it: same time and tags; ${advice}`);
       }
@@ -136,10 +136,11 @@ export class PointOverwriteDetector {
     let last: { key: string; line: number; json: string; place: number } | undefined;
     for (const text of this.#lines.sorted()) {
       const [key = "", line, json = ""] = text.split("\t");
-      const place = last?.key === key ? last.place + 1 : 0;
-      const row = { key, line: Number(line), json, place };
-      if (last !== undefined && place === 1) yield { ...last, previous: STORED_POINT_LINE };
-      if (last !== undefined && place > 0) yield { ...row, previous: last.line };
+      const position = last?.key === key ? last.place + 1 : 0;
+      const row = { key, line: Number(line), json, place: position };
+      if (last !== undefined && position === 1)
+        yield { ...last, previous: LINE_NUMBER_FOR_STORED_POINTS };
+      if (last !== undefined && position > 0) yield { ...row, previous: last.line };
       last = row;
     }
   }

@@ -1,24 +1,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { PointSink } from "./point-sink.ts";
+import { PointBatchWriter } from "./point-sink.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
 const quiet = { write: undefined, now: () => 0 };
 
-test("PointSink finds the lines that are refused, and writes the others", async () => {
+test("PointBatchWriter finds the lines that are refused, and writes the others", async () => {
   const { server, post } = await influxServer();
   const link = new TransferHttpClient({
     server: await server.listen({ host: "127.0.0.1", port: 0 }),
   });
-  const tally = new TransferTally("points", quiet);
+  const tally = new TransferProgressTracker("points", quiet);
   const texts = Array.from({ length: 50 }, (_, at) => `m,t=${at} f=${at} ${at}`);
   texts[7] = "m";
   texts[20] = 'm f="text" 20';
   const lines = texts.map((text, at) => ({ text, place: `Line ${at + 1}` }));
   const batch = { target: { database: "db" }, count: 50, lines: () => lines };
-  const points = new PointSink(link, tally);
+  const points = new PointBatchWriter(link, tally);
   await points.write({ ...batch, body: texts.join("\n") });
   assert.match(
     tally.summary(),

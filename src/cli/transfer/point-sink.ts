@@ -4,9 +4,9 @@
  */
 import { extractErrorMessage } from "../http-client-response.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
-export interface PointTarget {
+export interface PointWriteDestination {
   readonly database: string;
   readonly policy?: string | undefined;
   readonly precision?: string | undefined;
@@ -19,18 +19,18 @@ export interface LineWithLocation {
 }
 
 export interface PointBatch {
-  readonly target: PointTarget;
+  readonly target: PointWriteDestination;
   readonly body: string | Buffer;
   readonly count: number;
   /** Returns the individual lines. It is called only if the server rejects part of the batch. */
   readonly lines: () => readonly LineWithLocation[];
 }
 
-export class PointSink {
+export class PointBatchWriter {
   readonly #link: TransferHttpClient;
-  readonly #tally: TransferTally;
+  readonly #tally: TransferProgressTracker;
 
-  constructor(link: TransferHttpClient, tally: TransferTally) {
+  constructor(link: TransferHttpClient, tally: TransferProgressTracker) {
     this.#link = link;
     this.#tally = tally;
   }
@@ -43,7 +43,7 @@ export class PointSink {
 
   /** Finds the rejected lines by bisection. `reason` is the server's error for all of `lines`. */
   async #search(
-    target: PointTarget,
+    target: PointWriteDestination,
     lines: readonly LineWithLocation[],
     reason: string,
   ): Promise<void> {
@@ -71,7 +71,10 @@ export class PointSink {
    * Writes the lines. Returns the server's error if any were rejected, or undefined if all were
    * stored.
    */
-  async #refusal(target: PointTarget, body: string | Buffer): Promise<string | undefined> {
+  async #refusal(
+    target: PointWriteDestination,
+    body: string | Buffer,
+  ): Promise<string | undefined> {
     const { database: db, policy: rp, precision } = target;
     const answer = await this.#link.request("/write", { query: { db, rp, precision }, body });
     const text = await answer.text();

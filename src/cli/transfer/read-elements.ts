@@ -66,7 +66,7 @@ const types: Readonly<Record<string, PagedType>> = {
 export interface KeyWithFirstPage {
   readonly key: Buffer;
   readonly type: string;
-  /** The reply to firstPageCommand(). */
+  /** The reply to firstElementPageCommand(). */
   readonly first: RespReply;
 }
 
@@ -74,7 +74,7 @@ export interface KeyWithFirstPage {
  * Returns the command that reads a key's first page, or undefined if CronosDB does not support the
  * type.
  */
-export function firstPageCommand(key: Buffer, type: string): RespCommand | undefined {
+export function firstElementPageCommand(key: Buffer, type: string): RespCommand | undefined {
   return types[type]?.command(key, firstPage);
 }
 
@@ -82,7 +82,7 @@ export function firstPageCommand(key: Buffer, type: string): RespCommand | undef
  * Yields a key's elements in pages, which may be empty. It stops early if the key is deleted or
  * replaced.
  */
-export async function* readElements(
+export async function* readRedisKeyElements(
   link: PipelinedRespClient,
   { key, type, first }: KeyWithFirstPage,
   now: () => number,

@@ -6,13 +6,17 @@
  * field has several types, each query therefore reads at most one shard group.
  */
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
-import { escapedKey, quoteStringField, stringWithSignedZero } from "./line-protocol.ts";
+import {
+  escapeLineProtocolKey,
+  quoteStringField,
+  stringifyKeepingNegativeZero,
+} from "./line-protocol.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
 import {
   fetchAllFieldTypes,
   runInfluxQuery,
   preferredFieldKind,
-  quotedName,
+  quoteInfluxIdentifier,
   queryRows,
 } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef, SeriesTable } from "./series-schema.ts";
@@ -33,16 +37,16 @@ export interface MeasurementInPolicy extends MeasurementRef {
 /** Yields all points as batches of lines without line endings. */
 export async function* readPoints(
   link: TransferHttpClient,
-  place: MeasurementInPolicy,
+  measurementRef: MeasurementInPolicy,
 ): AsyncGenerator<string[], void, undefined> {
-  const types = await fetchAllFieldTypes(link, place);
+  const types = await fetchAllFieldTypes(link, measurementRef);
   // A measurement without fields has no points in this retention policy.
   if (types.size === 0) return;
-  if (!isMixed(types)) return yield* selectLines(link, { ...place, types }, "");
-  for await (const { lines } of readPointsByTime(link, place, undefined)) yield lines;
+  if (!isMixed(types)) return yield* selectLines(link, { ...measurementRef, types }, "");
+  for await (const { lines } of readPointsByTime(link, measurementRef, undefined)) yield lines;
 }
 
-export interface TimeRangePoints {
+export interface PointLinesPage {
   readonly lines: string[];
   /**
    * The start of the current time range in nanoseconds. All earlier points have already been
@@ -57,14 +61,14 @@ export interface TimeRangePoints {
  */
 export async function* readPointsByTime(
   link: TransferHttpClient,
-  place: MeasurementInPolicy,
+  measurementRef: MeasurementInPolicy,
   since: bigint | undefined,
-): AsyncGenerator<TimeRangePoints, void, undefined> {
-  const types = await fetchAllFieldTypes(link, place);
+): AsyncGenerator<PointLinesPage, void, undefined> {
+  const types = await fetchAllFieldTypes(link, measurementRef);
   if (types.size === 0) return;
-  const stepNs = isMixed(types) ? await groupStep(link, place) : undefined;
+  const stepNs = isMixed(types) ? await groupStep(link, measurementRef) : undefined;
   let spanNs = FIRST_SPAN_NS;
-  const typed = { ...place, types };
+  const typed = { ...measurementRef, types };
   for (let start = await firstTime(link, typed, since); start !== undefined;) {
     const end: bigint = stepNs === undefined ? start + spanNs : nextMultiple(start, stepNs);
     const isLast = end > TIME_MAX;
@@ -92,7 +96,10 @@ async function groupStep(
   link: TransferHttpClient,
   { database, policy }: MeasurementInPolicy,
 ): Promise<bigint> {
-  const policies = await queryRows(link, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
+  const policies = await queryRows(
+    link,
+    `SHOW RETENTION POLICIES ON ${quoteInfluxIdentifier(database)}`,
+  );
   const duration = policies.find(([name]) => name === policy)?.[2] ?? "";
   const [, hours = 1, minutes = 0, seconds = 0] = /^(\d+)h(\d+)m(\d+)s$/.exec(duration) ?? [];
   let step = DAY_SECONDS;
@@ -107,32 +114,34 @@ function nextMultiple(time: bigint, step: bigint): bigint {
 
 async function firstTime(
   link: TransferHttpClient,
-  place: TypedPlace,
+  measurementRef: TypedPlace,
   since: bigint | undefined,
 ): Promise<bigint | undefined> {
   const where = since === undefined ? "" : ` WHERE time >= ${since}`;
   // Select a field with several types once per type, or the query would skip points that have only
   // values of its other types.
-  const casts = [...place.types].flatMap(([name, kinds]) => {
-    return kinds.length === 1 ? [] : kinds.map((kind) => `, ${quotedName(name)}::${kind}`);
+  const casts = [...measurementRef.types].flatMap(([name, kinds]) => {
+    return kinds.length === 1
+      ? []
+      : kinds.map((kind) => `, ${quoteInfluxIdentifier(name)}::${kind}`);
   });
-  const q = `SELECT *::field${casts.join("")} FROM ${sourceOf(place)}${where} LIMIT 1`;
-  const [table] = await runInfluxQuery(link, q, place.database);
+  const q = `SELECT *::field${casts.join("")} FROM ${sourceOf(measurementRef)}${where} LIMIT 1`;
+  const [table] = await runInfluxQuery(link, q, measurementRef.database);
   const time = table?.values?.[0]?.[0];
   return typeof time === "string" ? BigInt(rfc3339ToNanoseconds(time)) : undefined;
 }
 
 async function* selectLines(
   link: TransferHttpClient,
-  place: TypedPlace,
+  measurementRef: TypedPlace,
   where: string,
 ): AsyncGenerator<string[], void, undefined> {
-  const { database: db, measurement } = place;
-  const q = `SELECT *::field FROM ${sourceOf(place)}${where} GROUP BY *`;
+  const { database: db, measurement } = measurementRef;
+  const q = `SELECT *::field FROM ${sourceOf(measurementRef)}${where} GROUP BY *`;
   const query = { db, q, chunk_size: String(CHUNK_ROWS) };
   const types = new Map<string, FieldKind>();
   const unclear = new Set<string>();
-  for (const [name, kinds] of place.types) {
+  for (const [name, kinds] of measurementRef.types) {
     types.set(name, preferredFieldKind(kinds));
     const numbers = kinds.filter((kind) => kind !== "string" && kind !== "boolean");
     if (numbers.length > 1) unclear.add(name);
@@ -141,7 +150,7 @@ async function* selectLines(
     for (const table of parseQueryChunk(text, link)) {
       for (const name of unclear) {
         if (!hasNumbers(table, name)) continue;
-        types.set(name, await numberKind(link, place, { name, where }));
+        types.set(name, await numberKind(link, measurementRef, { name, where }));
         unclear.delete(name);
       }
       yield linesOf(table, { measurement, types });
@@ -160,21 +169,21 @@ function hasNumbers({ columns, values = [] }: SeriesTable, name: string): boolea
  */
 async function numberKind(
   link: TransferHttpClient,
-  place: TypedPlace,
+  measurementRef: TypedPlace,
   { name, where }: { readonly name: string; readonly where: string },
 ): Promise<FieldKind> {
-  const rest = `${quotedName(name)}::field * 0 + ${2n ** 53n + 1n} - ${2n ** 53n}`;
-  const q = `SELECT ${rest} FROM ${sourceOf(place)}${where} LIMIT 1`;
-  const [table] = await runInfluxQuery(link, q, place.database);
+  const rest = `${quoteInfluxIdentifier(name)}::field * 0 + ${2n ** 53n + 1n} - ${2n ** 53n}`;
+  const q = `SELECT ${rest} FROM ${sourceOf(measurementRef)}${where} LIMIT 1`;
+  const [table] = await runInfluxQuery(link, q, measurementRef.database);
   if (table?.values?.[0]?.[1] !== 1) return "float";
-  if (place.types.get(name)?.includes("unsigned") !== true) return "integer";
-  const below = `SELECT ${quotedName(name)}::field * 0 - 1 FROM ${sourceOf(place)}${where} LIMIT 1`;
-  const [wrapped] = await runInfluxQuery(link, below, place.database);
+  if (measurementRef.types.get(name)?.includes("unsigned") !== true) return "integer";
+  const below = `SELECT ${quoteInfluxIdentifier(name)}::field * 0 - 1 FROM ${sourceOf(measurementRef)}${where} LIMIT 1`;
+  const [wrapped] = await runInfluxQuery(link, below, measurementRef.database);
   return wrapped?.values?.[0]?.[1] === -1 ? "integer" : "unsigned";
 }
 
 function sourceOf({ policy, measurement }: MeasurementInPolicy): string {
-  return `${quotedName(policy)}.${quotedName(measurement)}`;
+  return `${quoteInfluxIdentifier(policy)}.${quoteInfluxIdentifier(measurement)}`;
 }
 
 type Types = ReadonlyMap<string, readonly FieldKind[]>;
@@ -188,7 +197,7 @@ function linesOf(
   { measurement, types }: { measurement: string; types: ReadonlyMap<string, FieldKind> },
 ): string[] {
   const head = `${formatSeriesKey(measurement, Object.entries(tags))} `;
-  const names = columns.map((name) => `${escapedKey(name)}=`);
+  const names = columns.map((name) => `${escapeLineProtocolKey(name)}=`);
   const kinds = columns.map((name) => types.get(name));
   const lines: string[] = [];
   for (const row of values) {
@@ -207,7 +216,7 @@ function fieldText(value: unknown, kind: FieldKind | undefined): string {
   if (typeof value === "string") return quoteStringField(value);
   if (kind === "unsigned" && typeof value !== "boolean") return `${String(value)}u`;
   if (kind === "integer" && typeof value !== "boolean") return `${String(value)}i`;
-  return stringWithSignedZero(value);
+  return stringifyKeepingNegativeZero(value);
 }
 
 let hour = "";

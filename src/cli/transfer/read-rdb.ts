@@ -8,8 +8,8 @@ import { invalidDumpError } from "../../models/keys/rdb/rdb-input.ts";
 import { redis8StreamTypes, readStream } from "../../models/keys/rdb/read-stream.ts";
 import { valueReaders } from "../../models/keys/rdb/read-value.ts";
 import { appendOnlyFileError, RdbStreamReader } from "./rdb-bytes.ts";
-import { EXPIRING_HASH_DESCRIPTION, isWantedDatabase, keyForMessage } from "./redis-keys.ts";
-import type { DatabaseStartMarker, UnsupportedKey, RedisKey } from "./redis-keys.ts";
+import { EXPIRING_HASH_DESCRIPTION, isWantedDatabase, formatKeyForMessage } from "./redis-keys.ts";
+import type { DatabaseStartMarker, UnsupportedKey, RedisKeyWithValue } from "./redis-keys.ts";
 
 /** Codes from this value up are opcodes, not value types. */
 const OPCODE_MIN = 0xf0;
@@ -43,7 +43,7 @@ export interface ReadRdbOptions {
 export async function* readRdb(
   parts: AsyncIterable<Buffer>,
   { wanted, onOther, onLibrary }: ReadRdbOptions,
-): AsyncGenerator<RedisKey | UnsupportedKey | DatabaseStartMarker, void> {
+): AsyncGenerator<RedisKeyWithValue | UnsupportedKey | DatabaseStartMarker, void> {
   const from = new RdbStreamReader(parts);
   const start = (await from.bytes(9)).toString("latin1");
   if (/^(?:\*\d+\r\n|#TS:)/.test(start)) throw appendOnlyFileError();
@@ -77,7 +77,8 @@ export async function* readRdb(
       if (!isWanted) onOther(database);
       let isMore = false;
       for await (const read of readValue(from, code, isValkey)) {
-        if (read === undefined) throw unknown(`the key ${keyForMessage(key)} has the type ${code}`);
+        if (read === undefined)
+          throw unknown(`the key ${formatKeyForMessage(key)} has the type ${code}`);
         if (!isWanted) continue;
         if (typeof read === "string") yield { key, expiresAt, kind: read };
         else yield { key, expiresAt, parts: read, isMore };
@@ -112,7 +113,7 @@ async function* readValue(
   from: RdbStreamReader,
   type: number,
   isValkey: boolean,
-): AsyncGenerator<RedisKey["parts"] | string | undefined, void, undefined> {
+): AsyncGenerator<RedisKeyWithValue["parts"] | string | undefined, void, undefined> {
   const read = valueReaders[type];
   if (read !== undefined) yield* from.value(read);
   else if (isValkey && type > SHARED_TYPE_MAX) yield await skipValkeyValue(from, type);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { flatParts } from "../../../test/support/value-parts.ts";
-import { readRedis } from "./read-redis.ts";
+import { scanRedisKeyPages } from "./read-redis.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
 import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
@@ -23,7 +23,7 @@ async function read(
   };
   const found: string[] = [];
   const scan = { now: () => 1_000, from: "7", hasExpiringFields };
-  for await (const { cursor, keys } of readRedis(link as PipelinedRespClient, scan)) {
+  for await (const { cursor, keys } of scanRedisKeyPages(link as PipelinedRespClient, scan)) {
     for await (const key of keys) {
       const rest = "kind" in key ? [key.kind] : [flatParts(key.parts), key.expiresAt, key.isMore];
       found.push([cursor, key.key, ...rest].join(" ").trim());
@@ -32,7 +32,7 @@ async function read(
   return found;
 }
 
-test("readRedis() merges the small pages of a hash, and omits deleted keys", async () => {
+test("scanRedisKeyPages() merges the small pages of a hash, and omits deleted keys", async () => {
   const found = await read({
     "SCAN 7 COUNT": ["9", texts("gone", "h")],
     "TYPE gone": "none",
@@ -49,18 +49,18 @@ test("readRedis() merges the small pages of a hash, and omits deleted keys", asy
   assert.deepEqual(found, ["7 h a,1,b,2 1005 false", "9 l an array"]);
 });
 
-test("readRedis() fails with a key that the user may not read", async () => {
+test("scanRedisKeyPages() fails with a key that the user may not read", async () => {
   const replies = { "SCAN 7 COUNT": ["0", texts("k")], "TYPE k": new RespError("NOPERM") };
   await assert.rejects(read(replies), /NOPERM/);
 });
 
-test("readRedis() takes the time of an expiry from the server", async () => {
+test("scanRedisKeyPages() takes the time of an expiry from the server", async () => {
   const key = { "TYPE k": "string", "PTTL k": 5, "PEXPIRETIME k": 77, "GET k": Buffer.from("v") };
   const found = await read({ "SCAN 7 COUNT": ["0", texts("k")], ...key });
   assert.deepEqual(found, ["7 k v 77 false"]);
 });
 
-test("readRedis() copies nothing of a hash that has an expiring field", async () => {
+test("scanRedisKeyPages() copies nothing of a hash that has an expiring field", async () => {
   const replies = {
     "SCAN 7 COUNT": ["0", texts("large", "plain", "small")],
     ...Object.fromEntries(["large", "plain", "small"].map((key) => [`TYPE ${key}`, "hash"])),

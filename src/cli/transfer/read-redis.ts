@@ -1,5 +1,5 @@
 /** Reads all keys of a running Redis server, a few hundred at a time. */
-import { firstPageCommand, readElements } from "./read-elements.ts";
+import { firstElementPageCommand, readRedisKeyElements } from "./read-elements.ts";
 import type { KeyWithFirstPage } from "./read-elements.ts";
 import {
   keyAndValueByteLength,
@@ -7,7 +7,7 @@ import {
   KEY_PIECE_BYTES_MAX,
   KEY_PIECE_ELEMENTS_MAX,
 } from "./redis-keys.ts";
-import type { RedisKey, RedisKeys } from "./redis-keys.ts";
+import type { RedisKeyWithValue, RedisKeyIterable } from "./redis-keys.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
 import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
@@ -20,7 +20,7 @@ export interface KeysPage {
   /** The SCAN cursor that returns this page. */
   readonly cursor: string;
   /** The page's keys, which must be consumed before the next page is requested. */
-  readonly keys: RedisKeys;
+  readonly keys: RedisKeyIterable;
 }
 
 export interface KeyScanOptions {
@@ -31,7 +31,7 @@ export interface KeyScanOptions {
   readonly hasExpiringFields?: boolean;
 }
 
-export async function* readRedis(
+export async function* scanRedisKeyPages(
   link: PipelinedRespClient,
   scan: KeyScanOptions,
 ): AsyncGenerator<KeysPage, void, undefined> {
@@ -47,7 +47,7 @@ async function* readPage(
   link: PipelinedRespClient,
   keys: readonly Buffer[],
   scan: KeyScanOptions,
-): RedisKeys {
+): RedisKeyIterable {
   // STRLEN returns an error for other types, which counts as size 0.
   const sizes = await link.run(keys.map((key) => ["STRLEN", key]));
   let first = 0;
@@ -65,8 +65,8 @@ async function* readKeys(
   link: PipelinedRespClient,
   keys: readonly Buffer[],
   scan: KeyScanOptions,
-): RedisKeys {
-  const askedAt = scan.now();
+): RedisKeyIterable {
+  const requestedAt = scan.now();
   // Throw on error replies, so that a permission error is not mistaken for an unknown type.
   const facts = await allReplies(
     link,
@@ -80,7 +80,7 @@ async function* readKeys(
     link,
     keys.filter((_, at) => Number(facts[at * 2 + 1]) >= 0),
   );
-  const commands = keys.map((key, at) => firstPageCommand(key, types[at] ?? ""));
+  const commands = keys.map((key, at) => firstElementPageCommand(key, types[at] ?? ""));
   const values = await link.run(commands.map((command) => command ?? ["PING"]));
   const begun = keys.map((key, at) => ({ key, type: types[at] ?? "", first: values[at] ?? null }));
   const hashes = begun.filter(({ type }) => scan.hasExpiringFields === true && type === "hash");
@@ -90,7 +90,7 @@ async function* readKeys(
     const left = Number(facts[at * 2 + 1]);
     // The key has expired or was deleted since the scan.
     if (type === "none" || left === -2) continue;
-    const expiresAt = left >= 0 ? (times.get(key) ?? askedAt + left) : undefined;
+    const expiresAt = left >= 0 ? (times.get(key) ?? requestedAt + left) : undefined;
     if (expiring.has(key)) yield { key, kind: EXPIRING_HASH_DESCRIPTION };
     else if (commands[at] !== undefined) yield* readKey(link, { ...each, expiresAt }, scan);
     else yield { key, kind: type === "array" ? "an array" : `of the type ${type}` };
@@ -102,9 +102,14 @@ async function* readKey(
   link: PipelinedRespClient,
   begun: KeyWithFirstPage & { readonly expiresAt?: number | undefined },
   { now }: KeyScanOptions,
-): AsyncGenerator<RedisKey, void> {
-  let piece: RedisKey = { key: begun.key, parts: [], expiresAt: begun.expiresAt, isMore: false };
-  for await (const page of readElements(link, begun, now)) {
+): AsyncGenerator<RedisKeyWithValue, void> {
+  let piece: RedisKeyWithValue = {
+    key: begun.key,
+    parts: [],
+    expiresAt: begun.expiresAt,
+    isMore: false,
+  };
+  for await (const page of readRedisKeyElements(link, begun, now)) {
     const { length } = piece.parts;
     if (
       length > 0 &&
@@ -156,7 +161,7 @@ async function withExpiringFields(
   scan: KeyScanOptions,
 ): Promise<ReadonlySet<Buffer>> {
   const found = new Set<Buffer>();
-  let parts: RedisKey[] = [];
+  let parts: RedisKeyWithValue[] = [];
   const search = async (): Promise<void> => {
     const commands = parts.map(({ key, parts: fields }) => {
       const names = fields.flatMap((field) => (field.kind === "hash" ? [field.name] : []));

@@ -7,7 +7,7 @@ import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
 import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
 
 /** A key, or a piece of a large one. */
-export interface RedisKey {
+export interface RedisKeyWithValue {
   readonly key: Buffer;
   /** The elements of the value. There is at least one. */
   readonly parts: readonly ValuePart[];
@@ -47,19 +47,22 @@ export const EXPIRING_HASH_DESCRIPTION = "a hash with fields that expire";
 export const LIBRARIES_NOT_COPIED_NOTE =
   "Function libraries were not copied: use FUNCTION DUMP and FUNCTION RESTORE";
 
-export type RedisKeys = AsyncIterable<RedisKey | UnsupportedKey>;
+export type RedisKeyIterable = AsyncIterable<RedisKeyWithValue | UnsupportedKey>;
 
 /** The maximum number of elements per piece, equal to the lowest allowed --command-max-items. */
 export const KEY_PIECE_ELEMENTS_MAX = 1000;
 export const KEY_PIECE_BYTES_MAX = 4 * 1024 * 1024;
 const SHOWN_MAX = 100;
 
-export function keyForMessage(key: Buffer): string {
+export function formatKeyForMessage(key: Buffer): string {
   const text = key.toString("utf8", 0, SHOWN_MAX * 4 + 1);
   return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
 }
 
-export function keyAndValueByteLength({ key, parts }: Pick<RedisKey, "key" | "parts">): number {
+export function keyAndValueByteLength({
+  key,
+  parts,
+}: Pick<RedisKeyWithValue, "key" | "parts">): number {
   return parts.reduce((sum, part) => sum + bytesOfPart(part), key.length);
 }
 
@@ -67,7 +70,7 @@ export function keyAndValueByteLength({ key, parts }: Pick<RedisKey, "key" | "pa
  * Splits a key into pieces of at most KEY_PIECE_ELEMENTS_MAX elements and KEY_PIECE_BYTES_MAX. A
  * larger element gets its own piece.
  */
-export function* splitKeyIntoPieces(whole: RedisKey): Generator<RedisKey, void> {
+export function* splitKeyIntoPieces(whole: RedisKeyWithValue): Generator<RedisKeyWithValue, void> {
   const { parts, isMore = false } = whole;
   let first = 0;
   let bytes = 0;

@@ -22,8 +22,8 @@ export function isRedisUrl(text: string): boolean {
 }
 
 /** Returns the database number from `--db`, or otherwise from the URL. The default is 0. */
-export function redisDatabaseNumber(place: string, db?: string): number {
-  const text = db ?? (isRedisUrl(place) ? parseServerUrl(place).pathname.slice(1) : "");
+export function redisDatabaseNumber(urlOrPath: string, db?: string): number {
+  const text = db ?? (isRedisUrl(urlOrPath) ? parseServerUrl(urlOrPath).pathname.slice(1) : "");
   if (/^\d{0,9}$/.test(text)) return Number(text);
   const what = db === undefined ? "database" : "--db";
   throw new CronosError("INVALID_ARGUMENT", `Invalid ${what} ${text}: expected a number`);
@@ -33,17 +33,17 @@ export function redisDatabaseNumber(place: string, db?: string): number {
  * Like redisDatabaseNumber(), but returns undefined if no database is specified, in which case all
  * are copied.
  */
-export function explicitDatabaseNumber(
-  place: string,
+export function redisDatabaseNumberIfGiven(
+  urlOrPath: string,
   given: RedisTransferFlags,
 ): number | undefined {
-  const isInUrl = isRedisUrl(place) && parseServerUrl(place).pathname.length > 1;
+  const isInUrl = isRedisUrl(urlOrPath) && parseServerUrl(urlOrPath).pathname.length > 1;
   const isNamed = isInUrl || given.db !== undefined || databaseOfPath(given.namespace ?? "") > 0;
-  return isNamed ? redisDatabaseNumber(place, given.db) : undefined;
+  return isNamed ? redisDatabaseNumber(urlOrPath, given.db) : undefined;
 }
 
 /** A note for users who expect `--db` to select the database on both sides. */
-export function renumberedDatabaseNote(from: number, to: number): string {
+export function databaseRenumberedMessage(from: number, to: number): string {
   const other = `--namespace global..db${Math.min(Math.max(from, to), DATABASE_COUNT - 1)}`;
   return `Database ${from} goes into database ${to}; ${other} selects another one in CronosDB`;
 }

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { RedisNodes } from "./redis-nodes.ts";
+import { RedisClusterRouter } from "./redis-nodes.ts";
 
-test("RedisNodes sends each key to its primary, and notices moving slots", async (t) => {
+test("RedisClusterRouter sends each key to its primary, and notices moving slots", async (t) => {
   const ports: number[] = [];
   let nodeLine = "myself";
   const range = (at: number): string => {
@@ -26,7 +26,7 @@ test("RedisNodes sends each key to its primary, and notices moving slots", async
     t.after(() => server.close());
     ports.push((server.address() as AddressInfo).port);
   }
-  const nodes = await RedisNodes.open(`redis://127.0.0.1:${ports[0]}`);
+  const nodes = await RedisClusterRouter.open(`redis://127.0.0.1:${ports[0]}`);
   t.after(() => nodes.close());
   assert.deepEqual(await nodes.run(["foo", "bar", "{foo}x"].map((key) => ["GET", key])), [1, 0, 1]);
   nodeLine = "myself [5->-other]";

@@ -16,7 +16,7 @@ interface SlotRange {
   readonly port: number;
 }
 
-export class RedisNodes {
+export class RedisClusterRouter {
   readonly primaries: PipelinedRespClient[] = [];
   /** The assignment of hash slots to nodes as JSON, or "" for a standalone server. */
   layout = "";
@@ -27,8 +27,8 @@ export class RedisNodes {
     this.#seed = seed;
   }
 
-  static async open(url: string, db?: string): Promise<RedisNodes> {
-    const nodes = new RedisNodes(await openRedis(url, db));
+  static async open(url: string, db?: string): Promise<RedisClusterRouter> {
+    const nodes = new RedisClusterRouter(await openRedis(url, db));
     try {
       await nodes.#discover(url);
       await nodes.checkStable();

@@ -13,12 +13,12 @@ import {
   parseCompactDate,
   NanosecondDate,
   wallTimeToInstant,
-  readDate,
+  parseCellDate,
   parseTimeOfDay,
 } from "./cell-dates.ts";
 import type { CellDate, DateParseOptions, Instant } from "./cell-dates.ts";
-import { ignoreConversion } from "./conversions.ts";
-import type { ConversionCallback } from "./conversions.ts";
+import { noopConversionListener } from "./conversions.ts";
+import type { CellConversionListener } from "./conversions.ts";
 import { isSpreadsheetDayNumber } from "./csv-columns.ts";
 
 const TIME_MAX = 2n ** 63n - 2n;
@@ -90,19 +90,19 @@ export function detectTimeColumns(
   const hasDays = days.length > readable.length / 2;
   const clock = hasDays ? named.find((name) => clocks.includes(name)) : undefined;
   const [unused] = names.filter((name) => name !== time && clockNames.test(name));
-  let doubt: string | undefined;
+  let warning: string | undefined;
   if (!hasDigits && times.length > 0 && times.every(isSmall)) {
-    doubt = `${time} has small numbers: as Unix time in seconds, they are before 1974`;
+    warning = `${time} has small numbers: as Unix time in seconds, they are before 1974`;
   } else if (days.length > 0 && clock === undefined && unused !== undefined) {
-    doubt = `${unused} is not read as the time of day: points have only the time of ${time}`;
+    warning = `${unused} is not read as the time of day: points have only the time of ${time}`;
   }
-  return { time, clock, hasDigits, doubt };
+  return { time, clock, hasDigits, doubt: warning };
 }
 
 /** Returns true if the value is a date or a number, and so can be a complete timestamp. */
 function isTime(value: BsonValue): boolean {
   if (value instanceof BsonDate || numberText(value) !== undefined) return true;
-  return typeof value === "string" && readDate(value.trim()) !== undefined;
+  return typeof value === "string" && parseCellDate(value.trim()) !== undefined;
 }
 
 /**
@@ -118,7 +118,9 @@ function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]):
   const named = names.find((name) => timeNames.test(name));
   const dated = names.filter((name) => {
     const value = first?.get(name);
-    return typeof value === "string" ? readDate(value) !== undefined : value instanceof BsonDate;
+    return typeof value === "string"
+      ? parseCellDate(value) !== undefined
+      : value instanceof BsonDate;
   });
   const found = named ?? (dated.length === 1 ? dated[0] : undefined);
   if (found !== undefined) return found;
@@ -131,7 +133,7 @@ function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]):
 export function timeOfRow(
   row: BsonDocument,
   columns: TimeColumns,
-  count = ignoreConversion,
+  count = noopConversionListener,
 ): bigint {
   const { time, clock, hasDigits, form = {} } = columns;
   const value = row.get(time);
@@ -159,15 +161,16 @@ function withClock(
   day: CellDate,
   { row, clock, form }: { row: BsonDocument; clock: string; form: DateParseOptions },
 ): CellDate {
-  const ofDay = clockOf(row.get(clock) ?? null);
-  if (ofDay === undefined) {
+  const timeOfDay = clockOf(row.get(clock) ?? null);
+  if (timeOfDay === undefined) {
     throw refusal(
       `${clock} is ${valueForMessage(row.get(clock) ?? "empty")}: expected a time such as 10:30`,
     );
   }
   // Add the time of day in local time before converting, as the zone's offset may change that day.
-  const wall = { ...ofDay, ms: midnightOf(day, form) + ofDay.ms };
-  const date = form.zone === undefined || ofDay.hasZone ? wall : wallTimeToInstant(wall, form.zone);
+  const wall = { ...timeOfDay, ms: midnightOf(day, form) + timeOfDay.ms };
+  const date =
+    form.zone === undefined || timeOfDay.hasZone ? wall : wallTimeToInstant(wall, form.zone);
   return { ...date, conversions: [...day.conversions, ...date.conversions] };
 }
 
@@ -180,13 +183,14 @@ function dateOf(
     const ns = value instanceof NanosecondDate ? value.ns : 0;
     return { ms: value.ms, ns, conversions: [], hasZone: true };
   }
-  const written = typeof value === "string" ? readDate(value.trim(), form) : undefined;
+  const written = typeof value === "string" ? parseCellDate(value.trim(), form) : undefined;
   if (written !== "order") return written ?? (hasDigits ? digitsDate(value, form) : undefined);
   throw refusal(`${valueForMessage(value)} can be read in two ways: say --dates dmy or mdy`);
 }
 
 function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateParseOptions): boolean {
-  if (typeof value === "string" && readDate(value.trim()) === "order") return !value.includes(":");
+  if (typeof value === "string" && parseCellDate(value.trim()) === "order")
+    return !value.includes(":");
   const date = dateOf(value, hasDigits, { zone });
   return date !== undefined && startsDay(date, { zone });
 }
@@ -214,7 +218,7 @@ function clockOf(value: BsonValue): CellDate | undefined {
 }
 
 /** Converts a Unix time to nanoseconds, inferring its unit from its magnitude. */
-function unixTime(name: string, given: BsonValue, count: ConversionCallback): bigint {
+function unixTime(name: string, given: BsonValue, count: CellConversionListener): bigint {
   const text = numberText(given);
   if (isSpreadsheetDayNumber(Number(text))) {
     const how = `if that is the day of a spreadsheet, say --types '${name}=date'`;

@@ -6,12 +6,12 @@ import { CronosError } from "../../base/errors.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { exportDocumentsAsNdjson, exportDocumentsAsCsv } from "./export-documents.ts";
 import { exportPoints, exportQuery } from "./export-series.ts";
-import { withOutput } from "./output.ts";
+import { withOutputFileWriter } from "./output.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
-import { reportSetTypeLosses } from "./set-type-losses.ts";
+import { reportFieldTypeChangeLosses } from "./set-type-losses.ts";
 import { fetchSubscriptionLabels } from "./subscriptions.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 export interface ExportFlags extends ServerConnectionOptions {
   readonly format: "csv" | "ndjson" | "influx";
@@ -27,21 +27,21 @@ export interface ExportFlags extends ServerConnectionOptions {
 export async function runExport(
   file: string,
   given: ExportFlags,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   const { format, bucket, namespace, filter, query, db: database } = given;
   const link = new TransferHttpClient(given);
-  for (const place of format === "influx"
+  for (const itemLabel of format === "influx"
     ? await fetchSubscriptionLabels(link, database, tally)
     : []) {
-    tally.note(`Left out: ${place}`);
+    tally.note(`Left out: ${itemLabel}`);
   }
   if (format === "influx" && /^https?:\/\//.test(file)) {
     const to = new TransferHttpClient({ server: file });
     await copyInflux({ from: link, to, database, isDryRun: false }, tally);
-    return reportSetTypeLosses(link, database, tally);
+    return reportFieldTypeChangeLosses(link, database, tally);
   }
-  await withOutput(file, async (write) => {
+  await withOutputFileWriter(file, async (write) => {
     if (format === "influx") return exportPoints({ link, database }, write, tally);
     if ((bucket === undefined) === (query === undefined)) {
       throw new CronosError("INVALID_ARGUMENT", "Say --bucket name, or --query with a statement");

@@ -1,7 +1,7 @@
 /**
  * Loads run-transfer.ts only when an import or export runs, so that other commands start quickly.
  */
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 export const runImport: typeof import("./run-transfer.ts").runImport = async (...all) => {
   return (await import("./run-transfer.ts")).runImport(...all);
@@ -9,7 +9,7 @@ export const runImport: typeof import("./run-transfer.ts").runImport = async (..
 
 export async function runTransferLazily(
   what: string,
-  task: (tally: TransferTally) => Promise<void>,
+  task: (tally: TransferProgressTracker) => Promise<void>,
 ): Promise<void> {
   const { runTransfer } = await import("./run-transfer.ts");
   process.exitCode = await runTransfer({ what, given: {} }, task);

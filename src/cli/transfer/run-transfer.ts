@@ -5,23 +5,23 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { exitCodes } from "../../server/exit-codes.ts";
 import { exitOnSignal } from "../exit-on-signal.ts";
 import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
-import type { CheckpointDependencies, ImportRun } from "./checkpoint-file.ts";
+import type { CheckpointDependencies, ImportInvocation } from "./checkpoint-file.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import { terminalProgress, TransferTally } from "./transfer-tally.ts";
-import { noteUncheckedLimits } from "./unchecked-limits.ts";
-import type { QuotaScope } from "./unchecked-limits.ts";
+import { terminalProgress, TransferProgressTracker } from "./transfer-tally.ts";
+import { reportLimitsSkippedByDryRun } from "./unchecked-limits.ts";
+import type { QuotaSubject } from "./unchecked-limits.ts";
 
 const resumeText = "To go on from here, run the same command with --resume\n";
 const refusedText = "The interrupted run has refused data: run without --resume to list it";
 
-type Run = (tally: TransferTally) => Promise<void>;
+type Run = (tally: TransferProgressTracker) => Promise<void>;
 
 interface Transfer {
   /** The plural noun for the transferred items, such as "documents" or "points". */
   readonly what: string;
   readonly given: TransferFlags;
   /** The target whose quotas a dry run lists. */
-  readonly scope?: QuotaScope | undefined;
+  readonly scope?: QuotaSubject | undefined;
 }
 
 type Print = (text: string) => void;
@@ -33,19 +33,22 @@ function toStandardError(text: string): void {
 export function runTransfer(
   { what, given, scope }: Transfer,
   run: Run,
-  tell: Print = toStandardError,
+  printMessage: Print = toStandardError,
 ): Promise<number> {
   const isDryRun = given.dryRun === true;
   const whole: Run = async (tally) => {
     await run(tally);
-    if (isDryRun && scope !== undefined) await noteUncheckedLimits(given, scope, tally);
+    if (isDryRun && scope !== undefined) await reportLimitsSkippedByDryRun(given, scope, tally);
   };
-  return runAndReport(new TransferTally(what, terminalProgress()), whole, { tell, isDryRun });
+  return runAndReport(new TransferProgressTracker(what, terminalProgress()), whole, {
+    tell: printMessage,
+    isDryRun,
+  });
 }
 
 /** Like runTransfer(), but saves a checkpoint so that the import can be resumed. */
 export async function runImport(
-  about: ImportRun & Transfer,
+  about: ImportInvocation & Transfer,
   run: Run,
   parts: CheckpointDependencies & { readonly tell: Print } = defaultParts(),
 ): Promise<number> {
@@ -57,7 +60,7 @@ export async function runImport(
   }
   if (given.dryRun === true || isPipe(source)) return runTransfer(about, run, tell);
   const checkpoint = new CheckpointFile(about, parts);
-  const tally = new TransferTally(what, terminalProgress(), checkpoint);
+  const tally = new TransferProgressTracker(what, terminalProgress(), checkpoint);
   checkpoint.hasRefused = () => tally.refused > 0;
   if (given.resume === true) {
     const none = "This import was not interrupted, or its source has changed: all is read";
@@ -89,7 +92,7 @@ interface ReportOptions {
 }
 
 async function runAndReport(
-  tally: TransferTally,
+  tally: TransferProgressTracker,
   run: Run,
   { tell, isDryRun = false, checkpoint }: ReportOptions,
 ): Promise<number> {

@@ -6,31 +6,31 @@ import { CronosError } from "../../base/errors.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
-import { CountingCheckpoint } from "./checkpoint.ts";
-import { ignoreConversion } from "./conversions.ts";
+import { ItemCountCheckpoint } from "./checkpoint.ts";
+import { noopConversionListener } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { rowToPoint, widenColumnType } from "./point-format.ts";
-import type { PointColumnType, Point, PointLayout } from "./point-format.ts";
+import type { PointColumnType, Point, RowToPointMapping } from "./point-format.ts";
 import { PointOverwriteDetector } from "./point-overwrites.ts";
 import { isIntegerValue, detectTimeColumns } from "./row-times.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
 import {
-  addStoredPoints,
-  comparableFields,
+  loadPointsForOverwriteCheck,
+  normalizeFieldsForComparison,
   comparableSeriesKey,
   PointTimeRange,
 } from "./stored-points.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import type { MeasurementRules } from "./write-rules.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { MeasurementWriteValidator } from "./write-rules.ts";
 
 /** The name of the checkpoint entry that counts the non-empty rows. */
-export const ROWS_CHECKPOINT_KEY = "rows";
+export const ROW_IMPORT_CHECKPOINT_KEY = "rows";
 const SAMPLE_ROWS = 1000;
 
-export interface SeriesTarget extends MeasurementRef {
+export interface SeriesImportDestination extends MeasurementRef {
   readonly time?: string | undefined;
   readonly zone?: TimeZone | undefined;
   readonly types: ReadonlyMap<string, ColumnType>;
@@ -43,12 +43,12 @@ export interface SeriesTarget extends MeasurementRef {
 export interface SeriesImportContext {
   readonly link: TransferHttpClient;
   readonly source: RowSource;
-  readonly target: SeriesTarget;
-  readonly tally: TransferTally;
+  readonly target: SeriesImportDestination;
+  readonly tally: TransferProgressTracker;
 }
 
 async function* readable(source: RowSource): AsyncGenerator<SourceRow[], void, undefined> {
-  for await (const rows of source.read(ignoreConversion)) {
+  for await (const rows of source.read(noopConversionListener)) {
     yield rows.filter((row): row is SourceRow => "document" in row && row.document.size > 0);
   }
 }
@@ -57,10 +57,10 @@ async function* readable(source: RowSource): AsyncGenerator<SourceRow[], void, u
  * Chooses the time columns and the type of every other column. Returns undefined if there is no
  * readable row.
  */
-export async function inferPointLayout({
+export async function inferRowToPointMapping({
   source,
   target,
-}: SeriesImportContext): Promise<PointLayout | undefined> {
+}: SeriesImportContext): Promise<RowToPointMapping | undefined> {
   const fixed = new Map(target.stored);
   for (const [name, type] of target.types) {
     if (type === "decimal") throw usageError(`Invalid --types ${name}=decimal: points have floats`);
@@ -104,35 +104,35 @@ export async function inferPointLayout({
  * point. Throws if a field was evidently meant to be a tag, because that cannot be changed after
  * the import. Rows stored by an interrupted run are not counted.
  */
-export async function checkOverwrites(
+export async function checkPointOverwrites(
   job: SeriesImportContext,
-  layout: PointLayout,
-  rules: MeasurementRules,
+  layout: RowToPointMapping,
+  rules: MeasurementWriteValidator,
 ): Promise<number> {
   const { link, source, target, tally } = job;
-  const isResumed = tally.checkpoint.markOf(ROWS_CHECKPOINT_KEY) !== undefined;
+  const isResumed = tally.checkpoint.markOf(ROW_IMPORT_CHECKPOINT_KEY) !== undefined;
   const candidates = [...layout.types]
     .filter(([name, type]) => type !== "tag" && type !== "float" && !target.types.has(name))
     .map(([name]) => name);
   const overwrites = new PointOverwriteDetector(isResumed ? [] : candidates);
-  const place = { ...target, policy: rules.policy };
+  const measurementRef = { ...target, policy: rules.policy };
   try {
     const span = new PointTimeRange();
-    const part = new CountingCheckpoint(tally.checkpoint, ROWS_CHECKPOINT_KEY);
+    const part = new ItemCountCheckpoint(tally.checkpoint, ROW_IMPORT_CHECKPOINT_KEY);
     for await (const rows of readable(source)) {
       for (const { document, line } of rows) {
         const point = part.skips() ? undefined : pointIfValid(document, layout, rules);
         if (point === undefined) continue;
         const { tags, time, fields } = point;
         overwrites.add(
-          { tags: comparableSeriesKey(tags), time, fields: comparableFields(fields) },
+          { tags: comparableSeriesKey(tags), time, fields: normalizeFieldsForComparison(fields) },
           line,
         );
         span.add(time);
       }
     }
     if (rules.isStored && span.rows > 0)
-      await addStoredPoints({ link, tally, place, span }, overwrites);
+      await loadPointsForOverwriteCheck({ link, tally, place: measurementRef, span }, overwrites);
     const found = overwrites.examine("--types column=tag keeps such points apart");
     if (found.tags.length > 0) throw missingTags(found.lost, found.tags, layout);
     const joined = found.merged - found.lost;
@@ -148,11 +148,11 @@ export async function checkOverwrites(
 /** Returns undefined for an invalid row, which is reported later when the points are written. */
 function pointIfValid(
   document: BsonDocument,
-  layout: PointLayout,
-  rules: MeasurementRules,
+  layout: RowToPointMapping,
+  rules: MeasurementWriteValidator,
 ): Point | undefined {
   try {
-    const point = rowToPoint(document, layout, ignoreConversion);
+    const point = rowToPoint(document, layout, noopConversionListener);
     return rules.refusal(toEpochSeconds(point.time), point.fields) === undefined
       ? point
       : undefined;
@@ -161,7 +161,11 @@ function pointIfValid(
   }
 }
 
-function missingTags(lost: number, tags: readonly string[], { types }: PointLayout): CronosError {
+function missingTags(
+  lost: number,
+  tags: readonly string[],
+  { types }: RowToPointMapping,
+): CronosError {
   const asTags = tags.map((name) => `${name}=tag`).join(",");
   const asFields = tags.map((name) => `${name}=${types.get(name)?.replace("string", "text")}`);
   const quoted = (flag: string): string => (/^[\w=,]+$/.test(flag) ? flag : `'${flag}'`);

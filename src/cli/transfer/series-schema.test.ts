@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { runInfluxQuery, fetchFieldTypes, quotedName, fetchTagKeys } from "./series-schema.ts";
+import {
+  runInfluxQuery,
+  fetchFieldTypes,
+  quoteInfluxIdentifier,
+  fetchTagKeys,
+} from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 
 test("fetchFieldTypes() and fetchTagKeys() describe a measurement, and are empty if it does not exist", async () => {
@@ -17,6 +22,6 @@ test("fetchFieldTypes() and fetchTagKeys() describe a measurement, and are empty
   assert.equal((await fetchFieldTypes(link, { ...place, database: "none" })).size, 0);
   assert.deepEqual(await fetchTagKeys(link, { ...place, measurement: "none" }), []);
   await assert.rejects(runInfluxQuery(link, "SHOW"), /answers error parsing query/);
-  assert.equal(quotedName('a"\\b'), String.raw`"a\"\\b"`);
+  assert.equal(quoteInfluxIdentifier('a"\\b'), String.raw`"a\"\\b"`);
   await server.close();
 });

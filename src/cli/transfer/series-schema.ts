@@ -70,20 +70,20 @@ export async function resolveDatabaseNames(
  * statement would add an unwanted "autogen".
  */
 export function createDatabaseStatement(database: string, policies: readonly string[][]): string {
-  const plain = `CREATE DATABASE ${quotedName(database)}`;
+  const plain = `CREATE DATABASE ${quoteInfluxIdentifier(database)}`;
   const policy = policies.find(([, , , , isDefault]) => isDefault === "true") ?? policies[0];
   if (policy === undefined || policies.some(([name]) => name === "autogen")) return plain;
-  return `${plain} WITH ${durationsOf(policy)} NAME ${quotedName(policy[0] ?? "")}`;
+  return `${plain} WITH ${durationsOf(policy)} NAME ${quoteInfluxIdentifier(policy[0] ?? "")}`;
 }
 
 /** Builds the statement that reproduces a row of SHOW RETENTION POLICIES. */
-export function policyStatement(
+export function retentionPolicyStatement(
   verb: "CREATE" | "ALTER",
   database: string,
   policy: readonly string[],
 ): string {
   const [name = "", , , , isDefault] = policy;
-  const what = `RETENTION POLICY ${quotedName(name)} ON ${quotedName(database)}`;
+  const what = `RETENTION POLICY ${quoteInfluxIdentifier(name)} ON ${quoteInfluxIdentifier(database)}`;
   return `${verb} ${what} ${durationsOf(policy)}${isDefault === "true" ? " DEFAULT" : ""}`;
 }
 
@@ -92,7 +92,7 @@ function durationsOf([, duration = "0s", groupDuration = "0s"]: readonly string[
   return `DURATION ${span} REPLICATION 1 SHARD DURATION ${groupDuration}`;
 }
 
-export function quotedName(name: string): string {
+export function quoteInfluxIdentifier(name: string): string {
   return `"${name.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
 }
 
@@ -102,10 +102,14 @@ export function quotedName(name: string): string {
  */
 export async function fetchTagKeys(
   link: TransferHttpClient,
-  place: MeasurementRef,
+  measurementRef: MeasurementRef,
 ): Promise<string[]> {
-  if (!(await listDatabases(link)).includes(place.database)) return [];
-  const [table] = await runInfluxQuery(link, showOf("TAG", place), place.database);
+  if (!(await listDatabases(link)).includes(measurementRef.database)) return [];
+  const [table] = await runInfluxQuery(
+    link,
+    showOf("TAG", measurementRef),
+    measurementRef.database,
+  );
   return (table?.values ?? []).map(([name]) => String(name));
 }
 
@@ -115,9 +119,9 @@ export async function fetchTagKeys(
  */
 export async function fetchFieldTypes(
   link: TransferHttpClient,
-  place: MeasurementRef,
+  measurementRef: MeasurementRef,
 ): Promise<Map<string, FieldKind>> {
-  const all = await fetchAllFieldTypes(link, place);
+  const all = await fetchAllFieldTypes(link, measurementRef);
   return new Map(Array.from(all, ([name, kinds]) => [name, preferredFieldKind(kinds)]));
 }
 
@@ -128,11 +132,15 @@ export function preferredFieldKind(kinds: readonly FieldKind[]): FieldKind {
 /** Returns all types of each field, which can differ between shard groups. */
 export async function fetchAllFieldTypes(
   link: TransferHttpClient,
-  place: MeasurementRef,
+  measurementRef: MeasurementRef,
 ): Promise<Map<string, FieldKind[]>> {
   const types = new Map<string, FieldKind[]>();
-  if (!(await listDatabases(link)).includes(place.database)) return types;
-  const [table] = await runInfluxQuery(link, showOf("FIELD", place), place.database);
+  if (!(await listDatabases(link)).includes(measurementRef.database)) return types;
+  const [table] = await runInfluxQuery(
+    link,
+    showOf("FIELD", measurementRef),
+    measurementRef.database,
+  );
   for (const [name, type] of table?.values ?? []) {
     types.set(String(name), [...(types.get(String(name)) ?? []), type as FieldKind]);
   }
@@ -144,8 +152,8 @@ export async function listDatabases(link: TransferHttpClient): Promise<string[]>
   return (table?.values ?? []).map(([name]) => String(name));
 }
 
-function showOf(what: "TAG" | "FIELD", place: MeasurementRef): string {
-  const { measurement, policy } = place;
-  const from = policy === undefined ? "" : `${quotedName(policy)}.`;
-  return `SHOW ${what} KEYS FROM ${from}${quotedName(measurement)}`;
+function showOf(what: "TAG" | "FIELD", measurementRef: MeasurementRef): string {
+  const { measurement, policy } = measurementRef;
+  const from = policy === undefined ? "" : `${quoteInfluxIdentifier(policy)}.`;
+  return `SHOW ${what} KEYS FROM ${from}${quoteInfluxIdentifier(measurement)}`;
 }

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import type { Checkpoint } from "./checkpoint.ts";
+import type { ImportCheckpoint } from "./checkpoint.ts";
 import { importRows } from "./import-rows.ts";
 import type { RowImportFlags } from "./import-rows.ts";
 
@@ -15,7 +15,7 @@ async function importer(t: TestContext) {
   const server = await http.listen({ host: "127.0.0.1", port: 0 });
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-points-"));
   t.after(() => http.close().then(() => rmSync(folder, { recursive: true })));
-  const write = (text: string, given: RowImportFlags = {}, checkpoint?: Checkpoint) => {
+  const write = (text: string, given: RowImportFlags = {}, checkpoint?: ImportCheckpoint) => {
     const source = { file: join(folder, "rows"), given: { server, series: "new.a b", ...given } };
     writeFileSync(source.file, text);
     const format = text.startsWith("{") ? "ndjson" : "csv";
@@ -25,7 +25,7 @@ async function importer(t: TestContext) {
   return { write, query, post };
 }
 
-test("SeriesSink keeps the existing types of a measurement, and stores text as tags", async (t) => {
+test("SeriesRowImporter keeps the existing types of a measurement, and stores text as tags", async (t) => {
   const { write, query } = await importer(t);
   const time = "1970-01-01T00:00:00.000000007Z";
   const first = await write(`{"time":"${time}","room":"a,b","temp":21.5,"count":3}`);

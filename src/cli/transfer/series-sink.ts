@@ -4,26 +4,26 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
-import { CountingCheckpoint } from "./checkpoint.ts";
-import type { ConversionCallback } from "./conversions.ts";
-import { escapedMeasurement } from "./line-protocol.ts";
-import { PipelinedSender } from "./pipelined-sender.ts";
+import { ItemCountCheckpoint } from "./checkpoint.ts";
+import type { CellConversionListener } from "./conversions.ts";
+import { escapeMeasurementName } from "./line-protocol.ts";
+import { BackgroundBatchSender } from "./pipelined-sender.ts";
 import { rowToPoint } from "./point-format.ts";
-import type { PointColumnType, PointLayout } from "./point-format.ts";
-import { PointSink } from "./point-sink.ts";
-import { ROWS_CHECKPOINT_KEY } from "./series-plan.ts";
+import type { PointColumnType, RowToPointMapping } from "./point-format.ts";
+import { PointBatchWriter } from "./point-sink.ts";
+import { ROW_IMPORT_CHECKPOINT_KEY } from "./series-plan.ts";
 import type { SeriesImportContext } from "./series-plan.ts";
 import {
   runInfluxQuery,
   listDatabases,
   fetchFieldTypes,
-  quotedName,
+  quoteInfluxIdentifier,
   fetchTagKeys,
 } from "./series-schema.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { SourceRow } from "./source-rows.ts";
-import type { MeasurementRules } from "./write-rules.ts";
+import type { MeasurementWriteValidator } from "./write-rules.ts";
 
 const LINES_MAX = 20_000;
 const CHARACTERS_MAX = 4 * 1024 * 1024;
@@ -31,46 +31,49 @@ const CHARACTERS_MAX = 4 * 1024 * 1024;
 /** The tags and fields that a measurement has. */
 export async function fetchStoredColumnTypes(
   link: TransferHttpClient,
-  place: MeasurementRef,
+  measurementRef: MeasurementRef,
 ): Promise<Map<string, PointColumnType>> {
-  const tags = (await fetchTagKeys(link, place)).map((name) => [name, "tag"] as const);
-  return new Map<string, PointColumnType>([...tags, ...(await fetchFieldTypes(link, place))]);
+  const tags = (await fetchTagKeys(link, measurementRef)).map((name) => [name, "tag"] as const);
+  return new Map<string, PointColumnType>([
+    ...tags,
+    ...(await fetchFieldTypes(link, measurementRef)),
+  ]);
 }
 
 interface SeriesPlan {
-  readonly layout: PointLayout;
-  readonly rules: MeasurementRules;
+  readonly layout: RowToPointMapping;
+  readonly rules: MeasurementWriteValidator;
 }
 
-export class SeriesSink {
+export class SeriesRowImporter {
   readonly #job: SeriesImportContext & SeriesPlan;
-  readonly #count: ConversionCallback;
-  readonly #ahead = new PipelinedSender();
-  readonly #part: CountingCheckpoint;
+  readonly #count: CellConversionListener;
+  readonly #batchSender = new BackgroundBatchSender();
+  readonly #checkpoint: ItemCountCheckpoint;
   #batch: { readonly text: string; readonly line: number }[] = [];
   #characters = 0;
 
-  constructor(job: SeriesImportContext & SeriesPlan, count: ConversionCallback) {
+  constructor(job: SeriesImportContext & SeriesPlan, count: CellConversionListener) {
     this.#job = job;
     this.#count = count;
-    this.#part = new CountingCheckpoint(job.tally.checkpoint, ROWS_CHECKPOINT_KEY);
+    this.#checkpoint = new ItemCountCheckpoint(job.tally.checkpoint, ROW_IMPORT_CHECKPOINT_KEY);
   }
 
   async begin(): Promise<void> {
     const { link, target } = this.#job;
     if (target.isDryRun || (await listDatabases(link)).includes(target.database)) return;
-    await runInfluxQuery(link, `CREATE DATABASE ${quotedName(target.database)}`);
+    await runInfluxQuery(link, `CREATE DATABASE ${quoteInfluxIdentifier(target.database)}`);
   }
 
   async add({ document, line }: SourceRow): Promise<void> {
     const { target, tally, layout, rules } = this.#job;
-    if (document.size > 0 && this.#part.skips()) return;
+    if (document.size > 0 && this.#checkpoint.skips()) return;
     try {
       const point = rowToPoint(document, layout, this.#count);
       const { time, fields } = point;
       const reason = target.isDryRun ? rules.refusal(toEpochSeconds(time), fields) : undefined;
       if (reason !== undefined) return tally.refuse(`Line ${line}`, reason);
-      const text = escapedMeasurement(target.measurement) + point.text;
+      const text = escapeMeasurementName(target.measurement) + point.text;
       this.#batch.push({ text, line });
       this.#characters += text.length;
     } catch (error) {
@@ -81,7 +84,7 @@ export class SeriesSink {
 
   async end(): Promise<void> {
     await this.#flush();
-    await this.#ahead.end();
+    await this.#batchSender.end();
   }
 
   async #flush(): Promise<void> {
@@ -95,7 +98,7 @@ export class SeriesSink {
     const body = lines.map(({ text }) => text).join("\n");
     const placed = () => lines.map(({ text, line }) => ({ text, place: `Line ${line}` }));
     const batch = { target: { database }, body, count: lines.length, lines: placed };
-    const stored = this.#part.whenStored();
-    await this.#ahead.send(() => new PointSink(link, tally).write(batch).then(stored));
+    const stored = this.#checkpoint.whenStored();
+    await this.#batchSender.send(() => new PointBatchWriter(link, tally).write(batch).then(stored));
   }
 }

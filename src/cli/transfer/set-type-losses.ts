@@ -4,14 +4,14 @@
  * to the type in which a value was written returns the original, which is compared with the
  * exported value.
  */
-import { cellForMessage } from "./conversions.ts";
+import { formatCellForMessage } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
-import { resolveDatabaseNames, quotedName, queryRows } from "./series-schema.ts";
+import { resolveDatabaseNames, quoteInfluxIdentifier, queryRows } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { readWrittenFieldTypes } from "./written-types.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { fetchFieldTypeHistories } from "./written-types.ts";
 import type { FieldTypePeriod } from "./written-types.ts";
 
 type Value = number | bigint | string | boolean;
@@ -22,15 +22,18 @@ interface SetField extends MeasurementRef {
 }
 
 /** Counts omitted or changed values as rejected, in the database `wanted` or in all databases. */
-export async function reportSetTypeLosses(
+export async function reportFieldTypeChangeLosses(
   link: TransferHttpClient,
   wanted: string | undefined,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<void> {
   for (const database of await resolveDatabaseNames(link, wanted)) {
-    const measurements = await queryRows(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
+    const measurements = await queryRows(
+      link,
+      `SHOW MEASUREMENTS ON ${quoteInfluxIdentifier(database)}`,
+    );
     for (const [measurement = ""] of measurements) {
-      const fields = await readWrittenFieldTypes(link, { database, measurement });
+      const fields = await fetchFieldTypeHistories(link, { database, measurement });
       if (fields === undefined) return;
       for (const [name, { setKind, spans }] of fields) {
         if (setKind === undefined) continue;
@@ -42,17 +45,17 @@ export async function reportSetTypeLosses(
 }
 
 async function compare(
-  { link, tally }: { readonly link: TransferHttpClient; readonly tally: TransferTally },
+  { link, tally }: { readonly link: TransferHttpClient; readonly tally: TransferProgressTracker },
   field: SetField,
   spans: readonly FieldTypePeriod[],
 ): Promise<void> {
   const { database: db, measurement, name, setKind } = field;
-  const place = `${db}.${measurement}.${name}`;
+  const fieldLabel = `${db}.${measurement}.${name}`;
   let converted = 0;
   for (const span of spans) {
-    const cast = `${quotedName(name)}::${span.kind}`;
-    const from = `${quotedName(span.policy)}.${quotedName(measurement)}${whereOf(span)}`;
-    const q = `SELECT ${quotedName(name)}::field, ${cast} FROM ${from} GROUP BY *`;
+    const cast = `${quoteInfluxIdentifier(name)}::${span.kind}`;
+    const from = `${quoteInfluxIdentifier(span.policy)}.${quoteInfluxIdentifier(measurement)}${whereOf(span)}`;
+    const q = `SELECT ${quoteInfluxIdentifier(name)}::field, ${cast} FROM ${from} GROUP BY *`;
     for await (const text of link.lines("/query", { query: { db, q } })) {
       for (const row of parseQueryChunk(text, link).flatMap(({ values = [] }) => values)) {
         const [time, shown, written] = row as [string, Value | null, Value | null];
@@ -61,17 +64,20 @@ async function compare(
           converted++;
           continue;
         }
-        const result = shown === null ? "is left out" : `becomes ${cellForMessage(String(shown))}`;
+        const result =
+          shown === null ? "is left out" : `becomes ${formatCellForMessage(String(shown))}`;
         const cause = `the field is set to ${setKind}; SELECT ${cast} returns the original`;
         tally.refuse(
-          `${place} at ${time}`,
-          `${cellForMessage(String(written))} ${result}: ${cause}`,
+          `${fieldLabel} at ${time}`,
+          `${formatCellForMessage(String(written))} ${result}: ${cause}`,
         );
       }
     }
   }
   if (converted === 0) return;
-  tally.note(`${place}: ${pluralize(converted, "values")} converted to ${setKind} by SET TYPE`);
+  tally.note(
+    `${fieldLabel}: ${pluralize(converted, "values")} converted to ${setKind} by SET TYPE`,
+  );
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Defines the interface that the CSV and NDJSON row sources share. */
 import type { BsonDocument } from "../../bson/types.ts";
-import type { ConversionCallback } from "./conversions.ts";
+import type { CellConversionListener } from "./conversions.ts";
 import type { CsvColumn } from "./csv-columns.ts";
 
 export interface SourceRow {
@@ -23,7 +23,7 @@ export interface RowSource {
   /** The name of the delimiter, if neither a flag nor the file states it. */
   readonly guessedDelimiter?: string | undefined;
   /** Reads all rows from the beginning, in batches. */
-  read(count: ConversionCallback): AsyncIterable<readonly (SourceRow | RefusedRow)[]>;
+  read(count: CellConversionListener): AsyncIterable<readonly (SourceRow | RefusedRow)[]>;
 }
 
 const SAMPLE_CHARACTERS = 256 * 1024;

@@ -10,8 +10,8 @@ import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { describeUtf8Error, detectUtf16 } from "../../base/plain-text.ts";
-import { cellForMessage } from "./conversions.ts";
-import { checkWindows1252 } from "./legacy-encoding.ts";
+import { formatCellForMessage } from "./conversions.ts";
+import { checkPlausibleWindows1252 } from "./legacy-encoding.ts";
 
 const lineFeed = 0x0a;
 
@@ -100,9 +100,9 @@ function westernDecoder(onEncoding: (text: string) => void): Decode {
   return (bytes = Buffer.alloc(0)) => {
     // Pass `stream`, without which some versions of Node decode Windows-1252 as Latin-1.
     const text = decoder.decode(bytes, { stream: true });
-    const word = checkWindows1252(text, bytes);
+    const word = checkPlausibleWindows1252(text, bytes);
     if (example === undefined && word !== undefined) {
-      example = cellForMessage(word);
+      example = formatCellForMessage(word);
       onEncoding(`windows-1252 (guessed; if ${example} is wrong, set --encoding)`);
     }
     return text;

@@ -3,8 +3,8 @@
  * escape for a stored object that looks like a type wrapper, such as {"$date": "x"}.
  */
 import { printExtendedJson } from "../../bson/extended-json.ts";
-import { JsonParser, TypeWrapperError } from "../../bson/json-parser.ts";
-import { readTypeWrapper } from "../../bson/typed-json.ts";
+import { JsonParser, ExtendedJsonTypeError } from "../../bson/json-parser.ts";
+import { readExtendedJsonType } from "../../bson/typed-json.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 
@@ -38,9 +38,9 @@ function parse(line: string): { readonly document: BsonDocument; readonly isVali
   const value = new JsonParser(line, { what: "Document" }, (object) => {
     last = object;
     try {
-      return readTypeWrapper(object, false);
+      return readExtendedJsonType(object, false);
     } catch (error) {
-      if (!(error instanceof TypeWrapperError)) throw error;
+      if (!(error instanceof ExtendedJsonTypeError)) throw error;
       isValid = false;
       return object;
     }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { comparableFields, comparableSeriesKey } from "./stored-points.ts";
+import { normalizeFieldsForComparison, comparableSeriesKey } from "./stored-points.ts";
 
 test("comparableSeriesKey() is the same only for the same tags", () => {
   const text = (tags: Record<string, string>): string => comparableSeriesKey(Object.entries(tags));
@@ -8,8 +8,8 @@ test("comparableSeriesKey() is the same only for the same tags", () => {
   assert.notEqual(text({ a: "b1" }), text({ ab: "1" }));
 });
 
-test("comparableFields() equates integers with floats, but not with strings", () => {
-  const of = (value: unknown) => comparableFields([{ name: "v", value }]);
+test("normalizeFieldsForComparison() equates integers with floats, but not with strings", () => {
+  const of = (value: unknown) => normalizeFieldsForComparison([{ name: "v", value }]);
   assert.deepEqual(of(5n), of(5));
   assert.notDeepEqual(of("5"), of(5));
 });

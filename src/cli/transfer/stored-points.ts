@@ -1,12 +1,12 @@
 /** Reads the points that an import may replace, so that point-overwrites.ts can compare them. */
 import { pluralize } from "./pluralize.ts";
-import { STORED_POINT_LINE } from "./point-overwrites.ts";
-import type { ComparedPoint, PointOverwriteDetector } from "./point-overwrites.ts";
+import { LINE_NUMBER_FOR_STORED_POINTS } from "./point-overwrites.ts";
+import type { PointForOverwriteCheck, PointOverwriteDetector } from "./point-overwrites.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
-import { runInfluxQuery, quotedName } from "./series-schema.ts";
+import { runInfluxQuery, quoteInfluxIdentifier } from "./series-schema.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 /**
  * Stored points are compared only if there are at most `points`, plus `perRow` for each imported
@@ -32,7 +32,7 @@ export class PointTimeRange {
 
 export interface StoredPointsQuery {
   readonly link: TransferHttpClient;
-  readonly tally: TransferTally;
+  readonly tally: TransferProgressTracker;
   readonly place: MeasurementRef;
   readonly span: PointTimeRange;
   /** The prefix that distinguishes this measurement in series keys (see comparableSeriesKey()). */
@@ -56,7 +56,7 @@ export function comparableSeriesKey(tags: Tags, prefix = ""): string {
  * Converts field values to strings that are equal if the values are. For a duplicate name, the last
  * value wins.
  */
-export function comparableFields(fields: Fields): ComparedPoint["fields"] {
+export function normalizeFieldsForComparison(fields: Fields): PointForOverwriteCheck["fields"] {
   const texts = fields.map(({ name, value }) => {
     return [name, typeof value === "string" ? `"${value}` : String(value)] as const;
   });
@@ -64,12 +64,12 @@ export function comparableFields(fields: Fields): ComparedPoint["fields"] {
 }
 
 /** Adds the stored points of the range. Returns whether there are any to compare. */
-export async function addStoredPoints(
+export async function loadPointsForOverwriteCheck(
   { link, tally, place, span, prefix }: StoredPointsQuery,
   overwrites: PointOverwriteDetector,
 ): Promise<boolean> {
   const { database: db, policy, measurement } = place;
-  const source = `${policy ? `${quotedName(policy)}.` : ""}${quotedName(measurement)}`;
+  const source = `${policy ? `${quoteInfluxIdentifier(policy)}.` : ""}${quoteInfluxIdentifier(measurement)}`;
   const from = `FROM ${source} WHERE time >= ${span.first} AND time <= ${span.last}`;
   const [counts] = await runInfluxQuery(link, `SELECT count(*) ${from}`, db);
   const count = Math.max(0, ...(counts?.values?.[0]?.slice(1) ?? []).map(Number));
@@ -85,10 +85,10 @@ export async function addStoredPoints(
       const series = comparableSeriesKey(Object.entries(tags), prefix);
       for (const [time, ...cells] of values) {
         const all = cells.map((value, at) => ({ name: columns[at + 1] ?? "", value }));
-        const fields = comparableFields(all.filter(({ value }) => value !== null));
+        const fields = normalizeFieldsForComparison(all.filter(({ value }) => value !== null));
         overwrites.add(
           { tags: series, fields, time: BigInt(time as number | bigint) },
-          STORED_POINT_LINE,
+          LINE_NUMBER_FOR_STORED_POINTS,
         );
       }
     }

@@ -15,7 +15,7 @@ import type { StreamEntry } from "../../models/keys/streams/stream.ts";
 import type { PendingEntry } from "../../models/keys/streams/stream-rows.ts";
 import { KEY_PIECE_BYTES_MAX } from "./redis-keys.ts";
 
-export class StreamEncoder {
+export class RedisStreamRdbEncoder {
   readonly #nodes: Buffer[] = [];
   readonly #entries: StreamEntry[] = [];
   readonly #groups: (DumpedGroup & { pending: PendingEntry[]; seenAt: Map<Key, number> })[] = [];

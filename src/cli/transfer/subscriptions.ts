@@ -5,7 +5,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 /**
  * Returns a label for each subscription. Destinations are omitted because they may contain
@@ -14,7 +14,7 @@ import type { TransferTally } from "./transfer-tally.ts";
 export async function fetchSubscriptionLabels(
   link: TransferHttpClient,
   database: string | undefined,
-  tally: TransferTally,
+  tally: TransferProgressTracker,
 ): Promise<string[]> {
   const tables = await runInfluxQuery(link, "SHOW SUBSCRIPTIONS").catch((error: unknown) => {
     if (!isCronosError(error, "PERMISSION_DENIED")) throw error;

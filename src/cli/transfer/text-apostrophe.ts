@@ -6,7 +6,7 @@
  * The set of marked strings must not depend on the machine and may only grow, so that older exports
  * still import correctly.
  */
-import { readCell } from "./cell-values.ts";
+import { parseCellValue } from "./cell-values.ts";
 
 /** Spreadsheets skip blanks before a formula, and also accept full-width signs. */
 const formula = /^\s*[=+\-@＝＋－＠]|^[\t\r\n]/;
@@ -57,17 +57,17 @@ function looksLikeValue(text: string): boolean {
 }
 
 /** Whether the text needs an apostrophe in a table. */
-export function needsTextApostrophe(given: string): boolean {
+export function needsSpreadsheetEscape(given: string): boolean {
   const text = given.replace(/^'+/, "");
   if (text === "" || formula.test(text) || looksLikeValue(text.trim())) return true;
-  return readCell(text) !== undefined || readCell(text, { decimal: "," }) !== undefined;
+  return parseCellValue(text) !== undefined || parseCellValue(text, { decimal: "," }) !== undefined;
 }
 
-export function addTextApostrophe(text: string): string {
-  return needsTextApostrophe(text) ? `'${text}` : text;
+export function escapeSpreadsheetText(text: string): string {
+  return needsSpreadsheetEscape(text) ? `'${text}` : text;
 }
 
 /** Returns the cell without its marking apostrophe, or undefined if it is not marked. */
-export function removeTextApostrophe(cell: string): string | undefined {
-  return cell.startsWith("'") && needsTextApostrophe(cell) ? cell.slice(1) : undefined;
+export function unescapeSpreadsheetText(cell: string): string | undefined {
+  return cell.startsWith("'") && needsSpreadsheetEscape(cell) ? cell.slice(1) : undefined;
 }

@@ -16,8 +16,8 @@ import type { HttpRequest } from "../http-client.ts";
 import { resolveLogin, parseServerUrl } from "../http-target.ts";
 import type { Login } from "../http-target.ts";
 import { ConnectionError } from "../connection-error.ts";
-import { rateLimitWaitMs } from "./rate-wait.ts";
-import { checkLastChunk, mergeQueryChunks } from "./merge-query-chunks.ts";
+import { parseRateLimitWaitMs } from "./rate-wait.ts";
+import { throwIfResponseTruncated, mergeQueryChunks } from "./merge-query-chunks.ts";
 
 const RETRIES_MAX = 5;
 const backoff = { firstMs: 500, maxMs: 8000 };
@@ -40,9 +40,9 @@ export function serverUrl({ server }: ServerConnectionOptions): string {
   return server ?? process.env["CRONOS_URL"] ?? "http://127.0.0.1:8080";
 }
 
-export function serverLogin(place: ServerConnectionOptions): Login | undefined {
-  return resolveLogin(parseServerUrl(serverUrl(place)), place, {
-    CRONOS_PASSWORD: place.defaultPassword,
+export function serverLogin(connectionOptions: ServerConnectionOptions): Login | undefined {
+  return resolveLogin(parseServerUrl(serverUrl(connectionOptions)), connectionOptions, {
+    CRONOS_PASSWORD: connectionOptions.defaultPassword,
   });
 }
 
@@ -50,8 +50,10 @@ export class TransferHttpClient {
   readonly #client: HttpClient;
   readonly #displayAddress: string;
 
-  constructor(place: ServerConnectionOptions) {
-    this.#client = new HttpClient(serverUrl(place), { login: serverLogin(place) });
+  constructor(connectionOptions: ServerConnectionOptions) {
+    this.#client = new HttpClient(serverUrl(connectionOptions), {
+      login: serverLogin(connectionOptions),
+    });
     this.#displayAddress = this.#client.displayAddress;
   }
 
@@ -64,7 +66,7 @@ export class TransferHttpClient {
       const answer = await this.#sendWithRetries(path, given);
       if (answer.status !== 429) return answer;
       const reason = extractErrorMessage(await answer.text());
-      const waitMs = rateLimitWaitMs(reason);
+      const waitMs = parseRateLimitWaitMs(reason);
       if (waitMs !== undefined) await sleep(waitMs);
       else throw new CronosError("LIMIT_EXCEEDED", `${this.#displayAddress} answers ${reason}`);
     }
@@ -111,7 +113,7 @@ export class TransferHttpClient {
       last = lines.findLast((line) => line !== "") ?? last;
       yield* lines;
     }
-    if (path === QUERY_PATH) checkLastChunk(last, this.#displayAddress);
+    if (path === QUERY_PATH) throwIfResponseTruncated(last, this.#displayAddress);
   }
 
   toError(status: number, text: string): CronosError {

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TransferTally } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-tally.ts";
 
-test("TransferTally shows the first ten refusals, and progress a few times a second", () => {
+test("TransferProgressTracker shows the first ten refusals, and progress a few times a second", () => {
   let now = 0;
   let shown = "";
-  const tally = new TransferTally("points", { now: () => now, write: (text) => (shown += text) });
+  const tally = new TransferProgressTracker("points", {
+    now: () => now,
+    write: (text) => (shown += text),
+  });
   for (let line = 1; line <= 12; line++) tally.refuse(`Line ${line}`, "bad");
   tally.skipped = 2;
   tally.wrote(3);

@@ -3,7 +3,7 @@
  * summary. Reasons are kept only for the first few rejections.
  */
 import { noCheckpoint } from "./checkpoint.ts";
-import type { Checkpoint } from "./checkpoint.ts";
+import type { ImportCheckpoint } from "./checkpoint.ts";
 import { pluralize } from "./pluralize.ts";
 
 const SHOWN_MAX = 10;
@@ -15,12 +15,12 @@ export interface ProgressOutput {
   readonly now: () => number;
 }
 
-export class TransferTally {
+export class TransferProgressTracker {
   written = 0;
   /** The number of items that already existed on the target. */
   skipped = 0;
   refused = 0;
-  readonly checkpoint: Checkpoint;
+  readonly checkpoint: ImportCheckpoint;
   readonly #startedAt: number;
   readonly #what: string;
   readonly #progress: ProgressOutput;
@@ -54,10 +54,10 @@ export class TransferTally {
     this.#show();
   };
 
-  /** Counts a rejected item. `place` is its location in the input, such as "Line 7". */
-  refuse(place: string, reason: string): void {
+  /** Counts a rejected item. `itemLabel` is its location in the input, such as "Line 7". */
+  refuse(itemLabel: string, reason: string): void {
     this.refused++;
-    if (this.canListMoreRefusals) this.#refusals.push(`${place}: ${reason}`);
+    if (this.canListMoreRefusals) this.#refusals.push(`${itemLabel}: ${reason}`);
   }
 
   /** Counts rejected items without recording their locations or reasons. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { runTransfer } from "./run-transfer.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import type { QuotaScope } from "./unchecked-limits.ts";
+import type { QuotaSubject } from "./unchecked-limits.ts";
 
 test("a dry run names the quotas and series limits of its target", async (t) => {
   const { http: server } = await startInProcessServer(t, { "max-values-per-tag": "7" });
@@ -14,7 +14,7 @@ test("a dry run names the quotas and series limits of its target", async (t) => 
   const put = (path: string, body: string) => link.text(path, { method: "PUT", headers, body });
   await put("/api/v1/limits/namespaces/a", '{"storageBytes":900,"pendingEvents":5}');
   await put("/api/v1/limits/databases/d", '{"series":3}');
-  const run = async (scope: QuotaScope, dryRun = true): Promise<string> => {
+  const run = async (scope: QuotaSubject, dryRun = true): Promise<string> => {
     let text = "";
     const about = { what: "items", given: { server, dryRun }, scope };
     await runTransfer(

@@ -4,10 +4,10 @@
 import { isCronosError } from "../../base/errors.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 /** The target of an import. Without a name, it may be any namespace or database. */
-export interface QuotaScope {
+export interface QuotaSubject {
   readonly data: keyof typeof quotas;
   readonly name?: string | undefined;
 }
@@ -35,17 +35,20 @@ interface ServerInfo {
   readonly settings?: Readonly<Record<string, unknown>>;
 }
 
-export function noteUncheckedRules(tally: TransferTally, rules: readonly string[]): void {
+export function reportRulesSkippedByDryRun(
+  tally: TransferProgressTracker,
+  rules: readonly string[],
+): void {
   if (rules.length === 0) return;
   tally.note(`Not checked by a dry run, and may refuse data: ${rules.join(", ")}`);
 }
 
-export async function noteUncheckedLimits(
-  place: ServerConnectionOptions,
-  scope: QuotaScope,
-  tally: TransferTally,
+export async function reportLimitsSkippedByDryRun(
+  connectionOptions: ServerConnectionOptions,
+  scope: QuotaSubject,
+  tally: TransferProgressTracker,
 ): Promise<void> {
-  const link = new TransferHttpClient(place);
+  const link = new TransferHttpClient(connectionOptions);
   const found = await fetchOptionalJson<{ readonly limits?: readonly Limit[] }>(
     link,
     "/api/v1/limits",
@@ -54,7 +57,7 @@ export async function noteUncheckedLimits(
   const named = applying.map(({ kind, name, limit, max, used }) => {
     return `the quota ${limit} of ${kind.slice(0, -1)} ${name} (${used} of ${max} used)`;
   });
-  noteUncheckedRules(tally, [
+  reportRulesSkippedByDryRun(tally, [
     ...named,
     ...(scope.data === "points" ? await seriesLimits(link) : []),
   ]);
@@ -71,7 +74,7 @@ async function seriesLimits(link: TransferHttpClient): Promise<string[]> {
     .map((name) => `--${name} ${String(settings[name])}`);
 }
 
-function applies({ kind, name, limit }: Limit, scope: QuotaScope): boolean {
+function applies({ kind, name, limit }: Limit, scope: QuotaSubject): boolean {
   if (kind !== quotas[scope.data].kind || !quotas[scope.data].limits.includes(limit)) return false;
   if (scope.name === undefined || scope.name === name) return true;
   // A namespace's quotas also cover its child namespaces.

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { RespError } from "../reply-reader.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
-import { writeKeys } from "./write-keys.ts";
+import { writeRedisKeys } from "./write-keys.ts";
 
 const string = (value: Buffer) => [{ kind: "string", value } as const];
 const field = (name: Buffer, value = name) => ({ kind: "hash", name, value }) as const;
 
-test("writeKeys() replaces hashes once, skips expired keys and reports rejections", async () => {
+test("writeRedisKeys() replaces hashes once, skips expired keys and reports rejections", async () => {
   const done: string[] = [];
   const link: Pick<PipelinedRespClient, "run"> = {
     run: async (commands) => {
@@ -27,14 +27,14 @@ test("writeKeys() replaces hashes once, skips expired keys and reports rejection
     yield { key: no, parts: string(one), expiresAt: undefined };
     yield { key: one, kind: "an array" };
   }
-  const summary = await runAndSummarize((tally) => writeKeys(keys(), { to: link }, tally));
+  const summary = await runAndSummarize((tally) => writeRedisKeys(keys(), { to: link }, tally));
   const sent = ["DEL h", "HSET h 1 1", "HSET h h h", "PEXPIREAT h 4000000000000", "SET no 1"];
   assert.deepEqual(done, [...sent, "stored"]);
   assert.match(summary, /^Not copied, because it has expired: 1 key\n/);
   assert.match(summary, /an array: 1 key\n1 item written, 2 refused\nKey 1: .*\nKey no: NOPERM\n$/);
 });
 
-test("writeKeys() splits large hashes, and refuses the same keys in a dry run", async () => {
+test("writeRedisKeys() splits large hashes, and refuses the same keys in a dry run", async () => {
   const done: string[] = [];
   const link: Pick<PipelinedRespClient, "run"> = {
     run: async (commands) => {
@@ -52,7 +52,7 @@ test("writeKeys() splits large hashes, and refuses the same keys in a dry run", 
   const limits = { stringBytes: 2 ** 20, writeBytes: 5 * 2 ** 20 };
   for (const to of [undefined, link]) {
     assert.match(
-      await runAndSummarize((tally) => writeKeys(keys(), { to, limits }, tally)),
+      await runAndSummarize((tally) => writeRedisKeys(keys(), { to, limits }, tally)),
       /^1 item written, 2 refused\nKey long: its value has 2097152 .*\nKey bad: with its field f6/,
     );
   }
@@ -60,7 +60,7 @@ test("writeKeys() splits large hashes, and refuses the same keys in a dry run", 
   assert.deepEqual(done, [...bad, "DEL wide", "HSET wide f1", "HSET wide f3"]);
 });
 
-test("writeKeys() sends at most 1,000 fields in one command", async () => {
+test("writeRedisKeys() sends at most 1,000 fields in one command", async () => {
   const lengths: number[] = [];
   const link: Pick<PipelinedRespClient, "run"> = {
     run: async (commands) => {
@@ -72,6 +72,6 @@ test("writeKeys() sends at most 1,000 fields in one command", async () => {
     const parts = Array.from({ length: 2_500 }, (_, at) => field(Buffer.from(String(at))));
     yield { key: Buffer.from("h"), parts, expiresAt: undefined };
   }
-  await runAndSummarize((tally) => writeKeys(keys(), { to: link }, tally));
+  await runAndSummarize((tally) => writeRedisKeys(keys(), { to: link }, tally));
   assert.deepEqual(lengths, [0, 2_000, 2_000, 1_000]);
 });

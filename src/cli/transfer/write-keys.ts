@@ -1,16 +1,16 @@
 /** Writes keys to a server that speaks the Redis protocol. Existing keys are overwritten. */
 import { CronosError } from "../../base/errors.ts";
-import { keyU48Max } from "../../base/key.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
 import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
 import { pluralize } from "./pluralize.ts";
-import { KeyCommandBuilder } from "./key-commands.ts";
-import { PipelinedSender } from "./pipelined-sender.ts";
-import { keyAndValueByteLength, splitKeyIntoPieces, keyForMessage } from "./redis-keys.ts";
-import type { DatabaseStartMarker, UnsupportedKey, RedisKey } from "./redis-keys.ts";
-import type { RedisNodes } from "./redis-nodes.ts";
+import { RedisWriteCommandBuilder } from "./key-commands.ts";
+import { BackgroundBatchSender } from "./pipelined-sender.ts";
+import { keyAndValueByteLength, splitKeyIntoPieces, formatKeyForMessage } from "./redis-keys.ts";
+import type { DatabaseStartMarker, UnsupportedKey, RedisKeyWithValue } from "./redis-keys.ts";
+import type { RedisClusterRouter } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespCommand } from "./pipelined-resp-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
 
 const COMMANDS_MAX = 500;
 /** The overhead that is counted per element, so that batches of tiny elements are also bounded. */
@@ -23,32 +23,34 @@ export interface KeyCheckpointMarker {
 }
 
 /** Size limits that are checked before sending, so that a dry run rejects the same keys. */
-export interface KeyLimits {
+export interface RedisWriteSizeLimits {
   readonly stringBytes: number;
   /** The maximum size of a key name together with its string value or one element. */
   readonly writeBytes: number;
 }
 
 /** CronosDB's limits. An operation can write 32 MB, a little of which is row overhead. */
-export const cronosKeyLimits: KeyLimits = {
+export const cronosWriteSizeLimits: RedisWriteSizeLimits = {
   stringBytes: STRING_BYTES_MAX,
   writeBytes: 32 * 1024 * 1024 - 4096,
 };
 
-export interface KeysTarget {
+export interface RedisKeyDestination {
   /** The target server, or undefined in a dry run, which only counts the keys. */
-  readonly to: Pick<RedisNodes, "run"> | undefined;
-  readonly limits?: KeyLimits;
+  readonly to: Pick<RedisClusterRouter, "run"> | undefined;
+  readonly limits?: RedisWriteSizeLimits;
 }
 
-export async function writeKeys(
-  keys: AsyncIterable<RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStartMarker>,
-  target: KeysTarget,
-  tally: TransferTally,
+export async function writeRedisKeys(
+  keys: AsyncIterable<
+    RedisKeyWithValue | UnsupportedKey | KeyCheckpointMarker | DatabaseStartMarker
+  >,
+  target: RedisKeyDestination,
+  tally: TransferProgressTracker,
 ): Promise<void> {
-  const ahead = new PipelinedSender();
+  const batchSender = new BackgroundBatchSender();
   const sender = new KeySender(target, tally);
-  let batch: RedisKey[] = [];
+  let batch: RedisKeyWithValue[] = [];
   let bytes = 0;
   let onStored: (() => void) | undefined;
   const flush = async (): Promise<void> => {
@@ -56,7 +58,7 @@ export async function writeKeys(
     const stored = onStored;
     batch = [];
     bytes = 0;
-    await ahead.send(() => sender.send(sent).then(stored));
+    await batchSender.send(() => sender.send(sent).then(stored));
   };
   const kinds = new Map<string, number>();
   let expired = 0;
@@ -68,7 +70,7 @@ export async function writeKeys(
     }
     if ("database" in key) {
       await flush();
-      await ahead.send(() => sender.select(key.database));
+      await batchSender.send(() => sender.select(key.database));
       continue;
     }
     // Check expiry only on a key's first piece, so that a key is never copied in part.
@@ -80,12 +82,12 @@ export async function writeKeys(
     if ("kind" in key) {
       kinds.set(key.kind, (kinds.get(key.kind) ?? 0) + 1);
       tally.refuse(
-        `Key ${keyForMessage(key.key)}`,
+        `Key ${formatKeyForMessage(key.key)}`,
         `it is ${key.kind}, which CronosDB does not have`,
       );
       continue;
     }
-    if ((key.expiresAt ?? 0) > keyU48Max) tally.note("Expiry times end with the year 10889");
+    if ((key.expiresAt ?? 0) > KEY_U48_MAX) tally.note("Expiry times end with the year 10889");
     for (const part of splitKeyIntoPieces(key)) {
       // Start a new batch for a continuation piece. After a rate limit the rest of a batch is
       // resent, which must not append elements twice.
@@ -96,7 +98,7 @@ export async function writeKeys(
     }
   }
   await flush();
-  await ahead.end();
+  await batchSender.end();
   if (expired > 0) tally.note(`Not copied, because it has expired: ${pluralize(expired, "keys")}`);
   if (sender.unclaimed > 0) {
     const ids = pluralize(sender.unclaimed, "pending ids");
@@ -109,16 +111,16 @@ export async function writeKeys(
 
 /** Sends batches, one at a time. A key may continue in the next batch. */
 class KeySender {
-  readonly #target: KeysTarget;
-  readonly #tally: TransferTally;
-  readonly #commands = new KeyCommandBuilder();
+  readonly #target: RedisKeyDestination;
+  readonly #tally: TransferProgressTracker;
+  readonly #commands = new RedisWriteCommandBuilder();
   #database = 0;
   /** The number of pending stream entries that XCLAIM did not create. */
   unclaimed = 0;
   /** True if the key of the previous piece was rejected. */
   #isRefused = false;
 
-  constructor(target: KeysTarget, tally: TransferTally) {
+  constructor(target: RedisKeyDestination, tally: TransferProgressTracker) {
     this.#target = target;
     this.#tally = tally;
   }
@@ -132,7 +134,7 @@ class KeySender {
     throw new CronosError("INVALID_ARGUMENT", `${text}; copy one database with --db`);
   }
 
-  async send(parts: readonly RedisKey[]): Promise<void> {
+  async send(parts: readonly RedisKeyWithValue[]): Promise<void> {
     const { to, limits } = this.#target;
     const faults = parts.map((part) => limits && limitFault(part, limits));
     let isSkipped = this.#isRefused;
@@ -151,7 +153,7 @@ class KeySender {
       this.unclaimed += own.filter((reply) => Array.isArray(reply) && reply.length === 0).length;
       const fault = faults[place] ?? own.find((reply) => reply instanceof RespError)?.message;
       this.#isRefused = fault !== undefined;
-      if (fault !== undefined) this.#tally.refuse(`Key ${keyForMessage(key)}`, fault);
+      if (fault !== undefined) this.#tally.refuse(`Key ${formatKeyForMessage(key)}`, fault);
       // A Redis transaction continues after a failed command, so the key may be partly written.
       const isBegun = isMore || own.some((reply) => reply === "QUEUED");
       if (fault !== undefined && isBegun) incomplete.push(["DEL", key]);
@@ -163,7 +165,10 @@ class KeySender {
   }
 }
 
-function limitFault(piece: RedisKey, { stringBytes, writeBytes }: KeyLimits): string | undefined {
+function limitFault(
+  piece: RedisKeyWithValue,
+  { stringBytes, writeBytes }: RedisWriteSizeLimits,
+): string | undefined {
   // Inspect only the first element, because splitKeyIntoPieces() puts a large one into its own
   // piece.
   const [first] = piece.parts;
@@ -172,6 +177,7 @@ function limitFault(piece: RedisKey, { stringBytes, writeBytes }: KeyLimits): st
     return `its value has ${first.value.length} bytes: expected at most ${stringBytes}`;
   }
   if (bytes <= writeBytes) return undefined;
-  const what = first?.kind === "hash" ? `its field ${keyForMessage(first.name)}` : "one value";
+  const what =
+    first?.kind === "hash" ? `its field ${formatKeyForMessage(first.name)}` : "one value";
   return `with ${what} it has ${bytes} bytes: expected at most ${writeBytes}`;
 }

@@ -10,16 +10,16 @@ import { must } from "../../base/assert.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
 import { rdbTypes } from "../../models/keys/rdb/value-parts.ts";
-import { StreamEncoder } from "./stream-encoder.ts";
+import { RedisStreamRdbEncoder } from "./stream-encoder.ts";
 import { splitKeyIntoPieces } from "./redis-keys.ts";
-import type { DatabaseStartMarker, RedisKey } from "./redis-keys.ts";
+import type { DatabaseStartMarker, RedisKeyWithValue } from "./redis-keys.ts";
 
 const PART_BYTES = 256 * 1024;
 const codes = { expiryMs: 0xfc, database: 0xfe, end: 0xff } as const;
 
 /** Yields the bytes of the dump. Keys and members must be unique, or Redis rejects the file. */
 export async function* writeRdb(
-  keys: AsyncIterable<RedisKey | DatabaseStartMarker>,
+  keys: AsyncIterable<RedisKeyWithValue | DatabaseStartMarker>,
   database: number,
 ): AsyncGenerator<Buffer, void, undefined> {
   const crc = new Crc64();
@@ -49,7 +49,7 @@ function selection(database: number): Buffer {
 }
 
 async function* encoded(
-  keys: AsyncIterable<RedisKey | DatabaseStartMarker>,
+  keys: AsyncIterable<RedisKeyWithValue | DatabaseStartMarker>,
 ): AsyncGenerator<Buffer[]> {
   let open: KeyEncoder | undefined;
   for await (const key of keys) {
@@ -67,10 +67,10 @@ class KeyEncoder {
   readonly #head = new RdbOutput();
   readonly #chunks: Buffer[] = [];
   readonly #type: number;
-  #stream: StreamEncoder | undefined;
+  #stream: RedisStreamRdbEncoder | undefined;
   #count = 0;
 
-  constructor({ key, parts, expiresAt }: RedisKey) {
+  constructor({ key, parts, expiresAt }: RedisKeyWithValue) {
     const first = must(parts[0]);
     this.#type = rdbTypes["value" in first ? first.kind : "stream"];
     if (expiresAt !== undefined) {
@@ -79,12 +79,12 @@ class KeyEncoder {
     this.#head.raw([this.#type]).text(key);
   }
 
-  add({ parts }: RedisKey): void {
+  add({ parts }: RedisKeyWithValue): void {
     const out = new RdbOutput();
     for (const part of parts) {
       if (part.kind === "hash") out.text(part.name);
       if ("value" in part) out.text(part.value);
-      else (this.#stream ??= new StreamEncoder()).add(part);
+      else (this.#stream ??= new RedisStreamRdbEncoder()).add(part);
       if (part.kind === "zset") out.reserve(8).writeDoubleLE(part.score);
     }
     this.#count += parts.length;

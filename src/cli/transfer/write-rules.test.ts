@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MeasurementRules } from "./write-rules.ts";
+import { MeasurementWriteValidator } from "./write-rules.ts";
 
-test("MeasurementRules uses the stored type, or else the first type written to each shard group", () => {
+test("MeasurementWriteValidator uses the stored type, or else the first type written to each shard group", () => {
   const policy = { name: "p", durationNs: 0n, groupNs: 3_600_000_000_000n };
   const spans = [{ kind: "string", policy: "p", from: 0, to: 5400 } as const];
-  const rules = new MeasurementRules("m", policy, new Map([["v", { setKind: undefined, spans }]]));
+  const rules = new MeasurementWriteValidator(
+    "m",
+    policy,
+    new Map([["v", { setKind: undefined, spans }]]),
+  );
   const points = [
     [5399, "float", false],
     [5400, "integer", true],

@@ -7,25 +7,29 @@ import { getOrCreate } from "../../base/maps.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { beyondRetentionMessage } from "../../models/series/lines/write-report.ts";
-import { autogenPolicy, PlannedDatabase, plannedPolicyOf } from "./planned-database.ts";
-import type { PlannedRetentionPolicy } from "./planned-database.ts";
-import type { PointTarget } from "./point-sink.ts";
-import { listDatabases, quotedName, queryRows } from "./series-schema.ts";
+import {
+  autogenPolicy,
+  PredictedDatabaseSchema,
+  predictRetentionPolicy,
+} from "./planned-database.ts";
+import type { PredictedRetentionPolicy } from "./planned-database.ts";
+import type { PointWriteDestination } from "./point-sink.ts";
+import { listDatabases, quoteInfluxIdentifier, queryRows } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferTally } from "./transfer-tally.ts";
-import { readWrittenFieldTypes } from "./written-types.ts";
+import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { fetchFieldTypeHistories } from "./written-types.ts";
 import type { FieldTypeHistories } from "./written-types.ts";
 
 /** The seconds from the year 1, where shard groups are aligned, to 1970. */
 const ORIGIN_SECONDS = 62_135_596_800;
 
 /** The databases of a server as they will be after the statements of an import. */
-export class PointWritePredictor {
+export class ImportSchemaPredictor {
   /** False if the user may not read policies or types: the predictions are then incomplete. */
   isComplete = true;
   readonly #link: TransferHttpClient;
-  readonly #databases = new Map<string, PlannedDatabase>();
+  readonly #databases = new Map<string, PredictedDatabaseSchema>();
   #names: readonly string[] | undefined;
 
   /** With `isEmpty`, the server is assumed to have no databases and is not queried. */
@@ -38,7 +42,7 @@ export class PointWritePredictor {
   async create(name: string, policy = autogenPolicy): Promise<void> {
     if ((await this.#database(name)) !== undefined) return;
     const state = { policies: [policy], defaultPolicy: policy.name };
-    this.#databases.set(name, new PlannedDatabase(name, state));
+    this.#databases.set(name, new PredictedDatabaseSchema(name, state));
   }
 
   /** Whether the server has the database already. */
@@ -50,7 +54,10 @@ export class PointWritePredictor {
    * Applies a DDL statement to the plan and returns the statements to run instead. Returns
    * undefined if it defines neither a database nor a policy.
    */
-  async define(statement: Statement, tally: TransferTally): Promise<Statement[] | undefined> {
+  async define(
+    statement: Statement,
+    tally: TransferProgressTracker,
+  ): Promise<Statement[] | undefined> {
     const { kind } = statement;
     if (kind === "create retention policy" || kind === "alter retention policy") {
       return (await this.#database(statement.database))?.define(statement, tally) ?? [statement];
@@ -60,7 +67,7 @@ export class PointWritePredictor {
     const database = await this.#database(statement.name);
     const name = policy?.name || autogenPolicy.name;
     if (database === undefined) {
-      const first = plannedPolicyOf(name, policy?.durationNs, policy?.shardDurationNs);
+      const first = predictRetentionPolicy(name, policy?.durationNs, policy?.shardDurationNs);
       await this.create(statement.name, first);
       return [statement];
     }
@@ -73,7 +80,10 @@ export class PointWritePredictor {
   /**
    * Returns the rules for a measurement. Throws NOT_FOUND if the database or policy does not exist.
    */
-  async rulesFor(target: PointTarget, measurement: string): Promise<MeasurementRules> {
+  async rulesFor(
+    target: PointWriteDestination,
+    measurement: string,
+  ): Promise<MeasurementWriteValidator> {
     const database = await this.#database(target.database);
     const name = target.policy || (database?.defaultPolicy ?? "");
     const policy = database?.policies.get(name);
@@ -82,32 +92,35 @@ export class PointWritePredictor {
       throw new CronosError("NOT_FOUND", `No ${what} ${target.database}: create it first`);
     }
     const isStored = database?.measurements?.has(measurement) === true;
-    const place = { database: target.database, measurement };
+    const subject = { database: target.database, measurement };
     const stored = isStored
-      ? await this.#ifAllowed(readWrittenFieldTypes(this.#link, place))
+      ? await this.#ifAllowed(fetchFieldTypeHistories(this.#link, subject))
       : new Map();
     if (stored === undefined) this.isComplete = false;
-    return new MeasurementRules(
+    return new MeasurementWriteValidator(
       measurement,
       policy ?? { ...autogenPolicy, name },
       stored ?? new Map(),
     );
   }
 
-  async #database(name: string): Promise<PlannedDatabase | undefined> {
+  async #database(name: string): Promise<PredictedDatabaseSchema | undefined> {
     this.#names ??= (await this.#ifAllowed(listDatabases(this.#link))) ?? [];
     if (this.#databases.has(name) || !this.#names.includes(name)) return this.#databases.get(name);
     const show = async (what: string): Promise<string[][]> => {
-      const rows = queryRows(this.#link, `SHOW ${what} ON ${quotedName(name)}`);
+      const rows = queryRows(this.#link, `SHOW ${what} ON ${quoteInfluxIdentifier(name)}`);
       return (await this.#ifAllowed(rows)) ?? [];
     };
     const rows = await show("RETENTION POLICIES");
     const policies = rows.map(([policy = "", duration = "", group = ""]) => {
-      return plannedPolicyOf(policy, nanosecondsIn(duration), nanosecondsIn(group));
+      return predictRetentionPolicy(policy, nanosecondsIn(duration), nanosecondsIn(group));
     });
     const defaultPolicy = rows.find((row) => row[4] === "true")?.[0] ?? "";
     const measurements = new Set((await show("MEASUREMENTS")).map(([each = ""]) => each));
-    this.#databases.set(name, new PlannedDatabase(name, { policies, defaultPolicy, measurements }));
+    this.#databases.set(
+      name,
+      new PredictedDatabaseSchema(name, { policies, defaultPolicy, measurements }),
+    );
     return this.#databases.get(name);
   }
 
@@ -122,7 +135,7 @@ export class PointWritePredictor {
   }
 }
 
-export const incompletePredictionNote =
+export const storedDataUnreadableWarning =
   "The stored policies, types or points cannot be read, so the input is not compared with them";
 
 /** Converts a duration such as 168h0m0s to nanoseconds. */
@@ -137,7 +150,7 @@ export interface TypedField {
 }
 
 /** The rules for one measurement in one retention policy. */
-export class MeasurementRules {
+export class MeasurementWriteValidator {
   readonly policy: string;
   /** True if the server already has points of this measurement in this policy. */
   readonly isStored: boolean;
@@ -151,7 +164,7 @@ export class MeasurementRules {
   /** The types of fields, by shard group. */
   readonly #groups = new Map<number, Map<string, FieldKind>>();
 
-  constructor(name: string, policy: PlannedRetentionPolicy, stored: FieldTypeHistories) {
+  constructor(name: string, policy: PredictedRetentionPolicy, stored: FieldTypeHistories) {
     const kept = Number(policy.durationNs / SECOND_NS);
     this.policy = policy.name;
     const all = [...stored.values()].flatMap(({ spans }) => spans);
@@ -180,8 +193,8 @@ export class MeasurementRules {
         if (known === undefined) isKnown = false;
         if (known === undefined && isEntering) group.set(name, kind);
         if (known === undefined || accepts(known, kind)) continue;
-        const place = `input field "${name}" on measurement "${this.#name}"`;
-        return `field type conflict: ${place} is type ${kind}, already exists as type ${known}`;
+        const subject = `input field "${name}" on measurement "${this.#name}"`;
+        return `field type conflict: ${subject} is type ${kind}, already exists as type ${known}`;
       }
       if (isKnown) break;
     }

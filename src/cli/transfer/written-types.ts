@@ -1,6 +1,6 @@
 /** Reads the types in which a measurement's fields were written, using SHOW FIELD TYPES. */
 import { isCronosError } from "../../base/errors.ts";
-import { runInfluxQuery, quotedName } from "./series-schema.ts";
+import { runInfluxQuery, quoteInfluxIdentifier } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 
@@ -24,7 +24,7 @@ export type FieldTypeHistories = ReadonlyMap<string, FieldTypeHistory>;
  * Returns the types of each field, or undefined if the server, like InfluxDB, lacks SHOW FIELD
  * TYPES.
  */
-export async function readWrittenFieldTypes(
+export async function fetchFieldTypeHistories(
   link: TransferHttpClient,
   { database, measurement }: MeasurementRef,
 ): Promise<FieldTypeHistories | undefined> {
@@ -32,7 +32,7 @@ export async function readWrittenFieldTypes(
   try {
     const [table] = await runInfluxQuery(
       link,
-      `SHOW FIELD TYPES FROM ${quotedName(measurement)}`,
+      `SHOW FIELD TYPES FROM ${quoteInfluxIdentifier(measurement)}`,
       database,
     );
     for (const [name, type, policy, start, end] of table?.values ?? []) {

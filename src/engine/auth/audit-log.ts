@@ -8,7 +8,7 @@
  * audited operations constantly, so repeats are rate-limited to keep them from evicting other
  * entries.
  */
-import { keyAfterPrefix, keyU48, readKeyU48 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU48, readKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -108,9 +108,9 @@ export class AuditLog {
     const value = encodeJsonRowValue(change);
     // Reserved space is used so that operator actions are audited even on a full disk.
     tx.useReserve(value.length + 64);
-    tx.put(prefix + keyU48(number), value);
+    tx.put(prefix + encodeKeyU48(number), value);
     const oldest = number % TRIM_STEP === 0 ? number - AUDIT_ENTRIES_MAX + TRIM_STEP : 0;
-    if (oldest > 0) tx.deleteRange(prefix, prefix + keyU48(oldest));
+    if (oldest > 0) tx.deleteRange(prefix, prefix + encodeKeyU48(oldest));
     tx.onApplied(() => {
       this.#cached?.push(change);
       if (oldest > 0) this.#cached = this.#cached?.filter((each) => each.number >= oldest);

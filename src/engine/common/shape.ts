@@ -11,7 +11,7 @@
  */
 import { isInt64 } from "../../base/bigints.ts";
 import type { CronosError } from "../../base/errors.ts";
-import { invalidArgument, describeValidNames } from "../../base/invalid-argument.ts";
+import { invalidArgumentError, describeValidNames } from "../../base/invalid-argument.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
 
 export interface Shape {
@@ -29,7 +29,7 @@ export function shapeError(shape: Shape, value: unknown, field: string): CronosE
   const isWhole = typeof value === "object" && value !== null;
   const part = isWhole ? shape.refusal?.(value, field) : undefined;
   if (part !== undefined) return part;
-  return invalidArgument(field, value, shape.expected);
+  return invalidArgumentError(field, value, shape.expected);
 }
 
 /** Throws a descriptive INVALID_ARGUMENT error unless the shape accepts the value. */
@@ -196,7 +196,11 @@ export function objectWithFields<T extends object>(
       if (wrong === undefined) return undefined;
       const part = known.get(wrong);
       if (part !== undefined) return shapeError(part, given[wrong], `${field}.${wrong}`);
-      return invalidArgument(`${field}.${wrong}`, given[wrong], describeValidNames(wrong, names));
+      return invalidArgumentError(
+        `${field}.${wrong}`,
+        given[wrong],
+        describeValidNames(wrong, names),
+      );
     },
   };
 }

@@ -5,7 +5,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { findElement, readValue } from "../../bson/read.ts";
-import { documentOf, ObjectId } from "../../bson/types.ts";
+import { bsonDocumentFromFields, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { checkOwningShard } from "../../models/documents/placement-rules.ts";
@@ -344,7 +344,7 @@ export class Buckets {
     return () => {
       for (;;) {
         const id = this.newId();
-        const document = encodeDocument(documentOf({ _id: id }));
+        const document = encodeDocument(bsonDocumentFromFields({ _id: id }));
         if (shardOfDocument(layout, document) === this.shard) return id;
       }
     };

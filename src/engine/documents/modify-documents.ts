@@ -7,8 +7,8 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { workMeter } from "../../base/work-meter.ts";
-import { orderedKey } from "../../bson/ordered-key.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
+import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import { tryWithoutYielding, unfinished, withYieldingEnabled } from "../../mql/pauses.ts";
@@ -206,10 +206,10 @@ function quickMatches(
   rules: ModificationRules,
   documents: readonly Buffer[],
 ): readonly MatchedDocument[] {
-  const workMax = workMeter.done + OPERATION_WORK_UNITS_MAX;
+  const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
   const own = (document: Buffer): MatchedDocument => precomputeUpdate(rules, document);
   return documents.map((document) => {
-    const match = workMeter.done > workMax ? unfinished : tryWithoutYielding(own, document);
+    const match = cpuWorkMeter.done > workMax ? unfinished : tryWithoutYielding(own, document);
     if (match === unfinished) throw new TimeSliceExceeded();
     return match;
   });
@@ -325,7 +325,7 @@ class LongModification {
   }
 
   async modifyListed({ ids, missingIds }: PreselectedIds): Promise<number> {
-    const keys = ids.map((id) => shortenKey(orderedKey(id), ID_KEY_BYTES_MAX));
+    const keys = ids.map((id) => shortenKey(encodeOrderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
     const steps = this.#writeAll(keys, new WriteThrottle(this.#parts));
     await finishSteppedWrite(this.#context, steps, () => this.#found > 0);
@@ -426,7 +426,7 @@ class LongModification {
         return precomputeUpdate(prepared, document);
       };
       const matches: MatchedDocument[] = [];
-      const workMax = workMeter.done + OPERATION_WORK_UNITS_MAX;
+      const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
         const document = documentAt(tx, bucket.id, key);
@@ -436,7 +436,7 @@ class LongModification {
         }
         this.#missing?.delete(key);
         const isFull = bytes + document.length > bytesMax && matches.length > 0;
-        const isOver = isFull || workMeter.done > workMax;
+        const isOver = isFull || cpuWorkMeter.done > workMax;
         const match = isOver ? unfinished : this.#evaluator.evaluate(document, judge);
         if (match === unfinished) {
           done = at;

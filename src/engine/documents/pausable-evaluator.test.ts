@@ -6,14 +6,14 @@ import {
   numberedDocuments,
 } from "../../../test/support/documents-database.ts";
 import { bson, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
-import { workMeter } from "../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
 /** This clock advances with the amount of work done. */
 class WorkClock extends SimulatedClock {
-  readonly #start = workMeter.done;
-  #turnStart = workMeter.done;
+  readonly #start = cpuWorkMeter.done;
+  #turnStart = cpuWorkMeter.done;
   /** The largest amount of work done in one event loop tick. */
   longestTurn = 0;
 
@@ -23,12 +23,12 @@ class WorkClock extends SimulatedClock {
   }
 
   endTurn(): void {
-    this.longestTurn = Math.max(this.longestTurn, workMeter.done - this.#turnStart);
-    this.#turnStart = workMeter.done;
+    this.longestTurn = Math.max(this.longestTurn, cpuWorkMeter.done - this.#turnStart);
+    this.#turnStart = cpuWorkMeter.done;
   }
 
   override monotonic(): number {
-    return super.monotonic() + (workMeter.done - this.#start) / 20_000;
+    return super.monotonic() + (cpuWorkMeter.done - this.#start) / 20_000;
   }
 }
 
@@ -106,12 +106,12 @@ for (const [count, n] of [
     const validator = documentOf({ $expr: { $gt: [long(100), "$floor"] } });
     for (const name of ["b", "out", "merged"])
       documents.createBucket(session.context, name, { validator });
-    const before = workMeter.done;
+    const before = cpuWorkMeter.done;
     assert.equal(
       (await insert(...numberedDocuments(count, () => ({ n, floor: 0 })))).inserted,
       count,
     );
-    assert.ok(workMeter.done - before > TURN_WORK_MAX);
+    assert.ok(cpuWorkMeter.done - before > TURN_WORK_MAX);
     const { failed, inserted } = await insert({ n, floor: 0 }, { n, floor: 1e9 }, { n, floor: 0 });
     assert.deepEqual(
       [inserted, failed[0]?.index, hasMongoCode(121)(failed[0]?.error)],

@@ -21,7 +21,7 @@ import type { TimeSlicingDependencies } from "./slow-values.ts";
  * to `CONTENDED_DOCUMENT_WORK_MAX`.
  */
 const UNCONTENDED_TRIES = 3;
-/** The `workMeter` units that the expressions of one operation may use. */
+/** The `cpuWorkMeter` units that the expressions of one operation may use. */
 export const OPERATION_WORK_UNITS_MAX = 4 * SYNC_ATTEMPT_WORK_MAX;
 
 /** A document that matches the write's filter. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { orderedKey } from "../../bson/ordered-key.ts";
+import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import { readDocument } from "../../bson/read.ts";
 import { BsonDate } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -181,7 +181,7 @@ test("queries with indexes have the results of a plain scan, in order", async ()
         const distinct = async (hint?: BsonDocument): Promise<readonly string[]> => {
           const request = { bucket: "b", filter: query.filter, path, hint };
           return (await engine.documents.distinct(session.context, request))
-            .map(orderedKey)
+            .map(encodeOrderedKey)
             .toSorted();
         };
         assert.deepEqual(await distinct(), await distinct(documentOf({ $natural: 1 })));

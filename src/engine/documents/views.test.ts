@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
 import type { DocumentsDatabase } from "../../../test/support/documents-database.ts";
-import { workMeter } from "../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { SYNC_ATTEMPT_WORK_MAX } from "../../mql/pauses.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 
@@ -131,11 +131,11 @@ test("distinct on a view can pause inside of a large value", async (t) => {
   createView(database, "all", { on: "b", stages: [] });
   // The reader checks the clock at every point where it can pause.
   const monotonic = clock.monotonic.bind(clock);
-  let last = workMeter.done;
+  let last = cpuWorkMeter.done;
   let most = 0;
   t.mock.method(clock, "monotonic", () => {
-    most = Math.max(most, workMeter.done - last);
-    last = workMeter.done;
+    most = Math.max(most, cpuWorkMeter.done - last);
+    last = cpuWorkMeter.done;
     return monotonic();
   });
   const values = await database.documents.distinct(database.session.context, {

@@ -4,7 +4,7 @@
  * documents.
  */
 import { toCronosError } from "../../base/errors.ts";
-import { workMeter } from "../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -313,13 +313,13 @@ class MergeWriter implements ResultWriter {
   #mergeSome(tx: Transaction, sources: readonly Source[]): number {
     const { parts, namespace, skipsValidator } = this.#target;
     const bucket = parts.buckets.findOrCreate(tx, namespace, this.#name);
-    const workMax = workMeter.done + OPERATION_WORK_UNITS_MAX;
+    const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
     return parts.buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
       let count = 0;
       for (const source of sources) {
         if (!this.#merge(tx, source, { bucket, writer })) break;
         count++;
-        if (workMeter.done > workMax) break;
+        if (cpuWorkMeter.done > workMax) break;
       }
       return count;
     });

@@ -3,8 +3,8 @@
  * the event that runs after all of the batch's children.
  */
 import { CronosError } from "../../base/errors.ts";
-import { invalidArgument } from "../../base/invalid-argument.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { invalidArgumentError } from "../../base/invalid-argument.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import { findBatch, readBatchChildren } from "../../models/events/results/batch-rows.ts";
@@ -71,7 +71,7 @@ function visibleBatch({ rows, namespaceId, isVisible }: BatchReadContext, id: st
 /** Throws INVALID_ARGUMENT unless `id` has the form of a valid event id. */
 export function checkIdFormat(field: string, id: string): void {
   if (typeof id !== "string" || id === "" || id.length > ID_CHARACTERS_MAX) {
-    throw invalidArgument(field, id, `text of 1 to ${ID_CHARACTERS_MAX} characters`);
+    throw invalidArgumentError(field, id, `text of 1 to ${ID_CHARACTERS_MAX} characters`);
   }
-  checkWellFormed(field, id);
+  checkWellFormedUnicode(field, id);
 }

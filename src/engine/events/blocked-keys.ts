@@ -3,7 +3,7 @@
  * offset.
  */
 import { must } from "../../base/assert.ts";
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import { deadLetterBlockingTag } from "../../models/events/groups/group-limits.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { decodeFailedEvent } from "../../models/events/groups/retry.ts";
@@ -28,9 +28,10 @@ export function readBlockedKeysPage(
   { limit = 100, after = "" }: BlockedKeysQuery,
 ): Page<BlockedKey> {
   if (!Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX) {
-    throw invalidField("limit", limit, `an integer from 1 to ${LIMIT_MAX}`);
+    throw invalidFieldError("limit", limit, `an integer from 1 to ${LIMIT_MAX}`);
   }
-  if (!/^([0-9a-f]{16})?$/.test(after)) throw invalidField("after", after, "the next of a page");
+  if (!/^([0-9a-f]{16})?$/.test(after))
+    throw invalidFieldError("after", after, "the next of a page");
   const items: BlockedKey[] = [];
   const tag = Buffer.from(deadLetterBlockingTag(group.limits) ?? "");
   const prefix = blockersPrefix(group.topic.id, group.id);

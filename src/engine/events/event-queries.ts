@@ -1,7 +1,7 @@
 /** Implements the EventsApi methods that look up, list, cancel and reschedule events. */
 import { CronosError } from "../../base/errors.ts";
-import { keyU48Max } from "../../base/key.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import { eventErrorNumber, eventErrorMessage } from "../../models/events/messages/event-error.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
@@ -61,12 +61,12 @@ export class EventQueries {
   }
 
   async stateOf(topic: TopicRef, id: string): Promise<EventState | undefined> {
-    checkWellFormed("Event id", id);
+    checkWellFormedUnicode("Event id", id);
     return this.#model.changes.stateOf(topic, id);
   }
 
   async get(topic: TopicRef, id: string): Promise<StoredEvent | undefined> {
-    checkWellFormed("Event id", id);
+    checkWellFormedUnicode("Event id", id);
     const place = await this.#model.changes.find(topic, id);
     if (place === undefined) return undefined;
     const { partition, offset } = place;
@@ -84,7 +84,7 @@ export class EventQueries {
 
   async listPending(query: WithTopicRef<PendingQuery>): Promise<Page<StoredEvent>> {
     const topic = this.#model.catalog.get(query.topic);
-    const { from = 0, to = keyU48Max + 1, after } = query;
+    const { from = 0, to = KEY_U48_MAX + 1, after } = query;
     const now = this.#clock.now();
     checkTime("from", from, now);
     checkTime("to", to, now);
@@ -116,7 +116,7 @@ export function createRescheduleChange(at: number, now: number): EventChange {
       `Reschedule time must be Unix milliseconds, 1 or more: got ${at}`,
     );
   }
-  if (at > keyU48Max) {
+  if (at > KEY_U48_MAX) {
     throw new CronosError("INVALID_ARGUMENT", eventErrorMessage(eventErrorNumber.atTooFar));
   }
   return { kind: "reschedule", at };
@@ -124,7 +124,7 @@ export function createRescheduleChange(at: number, now: number): EventChange {
 
 function checkTime(name: string, time: number, now: number): void {
   rejectTimeInSeconds(`Listing ${name}`, time, now);
-  if (Number.isInteger(time) && time >= 0 && time <= keyU48Max + 1) return;
+  if (Number.isInteger(time) && time >= 0 && time <= KEY_U48_MAX + 1) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Listing ${name} must be Unix milliseconds before the year 10889: got ${time}`,

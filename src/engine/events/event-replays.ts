@@ -1,6 +1,6 @@
 /** Implements replay(): validates the options, and ends open replays when the database closes. */
 import { CronosError } from "../../base/errors.ts";
-import { keyU48Max } from "../../base/key.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { ReplayRange } from "../../models/events/replay/replay-range.ts";
 import type { ReplayDependencies } from "../../models/events/replay/replay.ts";
@@ -50,7 +50,7 @@ export class EventReplays {
   }
 
   #start(options: WithTopicRef<ReplayOptions>): Replay {
-    const { from = 0, to = keyU48Max + 1, startOffset = 0, partition, speed = 0 } = options;
+    const { from = 0, to = KEY_U48_MAX + 1, startOffset = 0, partition, speed = 0 } = options;
     const { count = Number.POSITIVE_INFINITY } = options;
     const topic = this.#model.catalog.get(options.topic);
     const range = new ReplayRange(topic, { partition, from, to, startOffset });

@@ -1,8 +1,8 @@
 /** Implements the consumer group methods of EventsApi. */
 import { CronosError } from "../../base/errors.ts";
-import { keyU48Max } from "../../base/key.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
 import { correctObviousTypo } from "../../base/nearest-name.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { checkGroupLimits } from "../../models/events/groups/group-limits.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -37,13 +37,13 @@ export class GroupAdmin {
   }
 
   async create(name: string, topicName: TopicRef): Promise<GroupInfo> {
-    checkWellFormed("Group", name);
+    checkWellFormedUnicode("Group", name);
     checkGroupJoinable(name, topicName);
     return groupInfo(await this.#shard.execute((tx) => this.#ensure(tx, name, topicName)));
   }
 
   async pause(name: string, topicName: TopicRef, paused: boolean): Promise<GroupInfo> {
-    checkWellFormed("Group", name);
+    checkWellFormedUnicode("Group", name);
     if (paused) checkGroupChangeable(name, topicName, this.#bindings);
     this.refuseMistyped(name, topicName);
     const group = await this.#shard.execute((tx) => {
@@ -56,7 +56,7 @@ export class GroupAdmin {
   }
 
   async limit(name: string, topicName: TopicRef, limits: GroupLimits): Promise<GroupInfo> {
-    checkWellFormed("Group", name);
+    checkWellFormedUnicode("Group", name);
     checkGroupLimits(limits);
     this.refuseMistyped(name, topicName);
     const group = await this.#shard.execute((tx) => {
@@ -177,7 +177,7 @@ function checkSeek(position: unknown, now: number): void {
   if (typeof position === "object" && position !== null) {
     const [value, ...others] = Object.values(position);
     const isNamed = "offset" in position || "time" in position;
-    const isRight = typeof value === "number" && value >= 0 && value <= keyU48Max;
+    const isRight = typeof value === "number" && value >= 0 && value <= KEY_U48_MAX;
     if (isNamed && isRight && Number.isInteger(value) && others.length === 0) {
       if ("time" in position) rejectTimeInSeconds("Seek time", value, now);
       return;
@@ -186,6 +186,6 @@ function checkSeek(position: unknown, now: number): void {
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Seek position must be "earliest", "latest", { offset } or { time } with an integer from 0 ` +
-      `to ${keyU48Max}: got ${JSON.stringify(position)}`,
+      `to ${KEY_U48_MAX}: got ${JSON.stringify(position)}`,
   );
 }

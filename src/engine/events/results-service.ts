@@ -1,6 +1,6 @@
 /** Implements ResultsApi for the topics of this shard. */
-import { invalidArgument } from "../../base/invalid-argument.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { invalidArgumentError } from "../../base/invalid-argument.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { findRetryPolicyError } from "../../models/events/messages/retry-policy.ts";
@@ -30,7 +30,7 @@ export class ResultsService {
    * database is closed or the namespace is removed.
    */
   result(topicOf: () => TopicRef, id: string, options: ResultOptions) {
-    checkWellFormed("Event id", id);
+    checkWellFormedUnicode("Event id", id);
     const { catalog, results } = this.#model;
     const find = () => {
       const topic = catalog.find(topicOf());
@@ -56,7 +56,7 @@ export class ResultsService {
   setFailurePolicy(ref: TopicRef, { retry, deadLetterTopic }: FailurePolicy): Promise<void> {
     const { catalog } = this.#model;
     if (deadLetterTopic === topicRefName(ref)) {
-      throw invalidArgument("deadLetterTopic", deadLetterTopic, "another topic");
+      throw invalidArgumentError("deadLetterTopic", deadLetterTopic, "another topic");
     }
     const invalid = retry && findRetryPolicyError(retry, "retry");
     if (invalid !== undefined) throw invalid;

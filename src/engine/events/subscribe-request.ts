@@ -1,7 +1,7 @@
 /** Checks the options of a subscription, and converts them for the model. */
 import { CronosError } from "../../base/errors.ts";
-import { keyU48Max } from "../../base/key.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkGroupJoinable } from "./bound-groups.ts";
@@ -21,7 +21,7 @@ export function toSubscribeRequest(
   if (batchSize !== undefined)
     checkPositiveIntegerUpTo("Subscription batchSize", batchSize, BATCH_SIZE_MAX);
   checkSubscriptionId(options.subscriptionId);
-  checkWellFormed("Group", options.group);
+  checkWellFormedUnicode("Group", options.group);
   checkGroupJoinable(options.group, options.topic);
   return {
     topic: options.topic,
@@ -39,7 +39,7 @@ export function toSubscribeRequest(
 
 function seekTarget(from: StartPosition): SubscribeRequest["from"] {
   if (from === "earliest" || from === "latest") return from;
-  if (Number.isInteger(from) && from >= 0 && from <= keyU48Max) return { offset: from };
+  if (Number.isInteger(from) && from >= 0 && from <= KEY_U48_MAX) return { offset: from };
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Subscription start must be "earliest", "latest" or an offset: got ${from}`,

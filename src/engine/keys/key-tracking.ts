@@ -8,7 +8,7 @@
  * The table is bounded by `keysMax` and KEPT_BYTES_MAX. Beyond that, the oldest keys are evicted
  * and their readers get an invalidation.
  */
-import { joinKey, keyU32 } from "../../base/key.ts";
+import { joinKey, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import type { NotifiedKey } from "./pubsub.ts";
@@ -121,7 +121,7 @@ export class ClientCacheTracking {
 
   /** Records that the tracker has read the keys, so that it is notified when they change. */
   remember({ id }: CachingClient, namespaceId: number, keys: readonly Key[]): void {
-    const namespace = keyU32(namespaceId);
+    const namespace = encodeKeyU32(namespaceId);
     for (const key of keys) {
       const row = joinKey(namespace, key);
       const known = this.#readers.get(row);
@@ -140,7 +140,7 @@ export class ClientCacheTracking {
 
   /** Whether the tracker has read the key since its last invalidation. */
   isReadBy({ id }: CachingClient, namespaceId: number, key: Key): boolean {
-    const readers = this.#readers.get(joinKey(keyU32(namespaceId), key));
+    const readers = this.#readers.get(joinKey(encodeKeyU32(namespaceId), key));
     return typeof readers === "object" ? readers.has(id) : readers === id;
   }
 
@@ -153,7 +153,7 @@ export class ClientCacheTracking {
   /** Notifies only this process's trackers of a change. */
   notifyLocal(change: ChangedKey): void {
     const { namespaceId, key, by } = change;
-    this.#invalidate(joinKey(keyU32(namespaceId), key), by);
+    this.#invalidate(joinKey(encodeKeyU32(namespaceId), key), by);
     if (this.#prefixes.size === 0) return;
     if (this.#changes.push(change) === 1)
       void Promise.resolve().then(() => this.#notifyPrefixTrackers());
@@ -173,7 +173,7 @@ export class ClientCacheTracking {
     this.#readers.delete(row);
     this.#readersCount -= ids.length;
     this.#keptBytes -= ENTRY_BYTES + row.length + READER_BYTES * ids.length;
-    const keys = [row.slice(keyU32(0).length)];
+    const keys = [row.slice(encodeKeyU32(0).length)];
     for (const id of ids) {
       const tracker = this.#trackers.get(id);
       if (tracker !== undefined && (by === undefined || tracker.ignored !== by)) {

@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
-import { keyToBytes, keyU48Max } from "../../base/key.ts";
+import { keyToBytes, KEY_U48_MAX } from "../../base/key.ts";
 import {
   deleteKey,
   expireKey,
@@ -256,7 +256,8 @@ function expiryAfter(
   value: number,
   { unitMs, now, min }: { readonly unitMs: number; readonly now: number; readonly min: number },
 ): number {
-  if (Number.isSafeInteger(value) && value >= min) return Math.min(now + value * unitMs, keyU48Max);
+  if (Number.isSafeInteger(value) && value >= min)
+    return Math.min(now + value * unitMs, KEY_U48_MAX);
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Expiry ${name} must be an integer, ${min} or more: got ${value}`,

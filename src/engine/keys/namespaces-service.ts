@@ -4,7 +4,7 @@
  * Code that caches a namespace id must check `version` before using it. `version` changes whenever
  * a path may resolve to a different namespace than before.
  */
-import { keyU32, readKeyU32 } from "../../base/key.ts";
+import { encodeKeyU32, readKeyU32 } from "../../base/key.ts";
 import { keyCountPrefix, keyCountPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
 import { DATABASE_IDS_START, pathOfId } from "../../models/namespaces/databases.ts";
 import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
@@ -121,7 +121,10 @@ export class NamespacesService {
     const { tip } = this.#shard;
     yield* liveNamespacePaths(tip);
     const paths = (this.#paths = namespacePaths(tip));
-    for (const [row] of tip.range(keyCountPrefix + keyU32(DATABASE_IDS_START), keyCountPrefixEnd)) {
+    for (const [row] of tip.range(
+      keyCountPrefix + encodeKeyU32(DATABASE_IDS_START),
+      keyCountPrefixEnd,
+    )) {
       const path = pathOfId(readKeyU32(row, keyCountPrefix.length), (id) => paths.get(id));
       if (path !== undefined) yield path;
     }

@@ -20,7 +20,7 @@
  *   13 reached   nothing                    JSON: the last map version whose moves are complete
  */
 import { CronosError } from "../../base/errors.ts";
-import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
@@ -29,19 +29,19 @@ import type { ReadView, Row } from "../../store/base-tree.ts";
 import { ShardPlacement } from "./placement.ts";
 import type { StoredPlacement } from "./placement.ts";
 
-export const shardIdentityKey: Key = `X${keyU8(0)}`;
-export const slotMapKey: Key = `X${keyU8(1)}`;
-export const preparedTransactionPrefix: Key = `X${keyU8(2)}`;
-export const commitDecisionPrefix: Key = `X${keyU8(3)}`;
-export const incomingKeyPrefix: Key = `X${keyU8(4)}`;
-export const shardPlanKey: Key = `X${keyU8(5)}`;
-export const pointsSlotMapKey: Key = `X${keyU8(6)}`;
-export const leftoverPointsKey: Key = `X${keyU8(7)}`;
-export const seriesFeedBypassKey: Key = `X${keyU8(8)}`;
-export const nextPlacementKey: Key = `X${keyU8(9)}`;
-export const receivedMapsPrefix: Key = `X${keyU8(10)}`;
-export const logEndPrefix: Key = `X${keyU8(12)}`;
-export const completedMapVersionKey: Key = `X${keyU8(13)}`;
+export const shardIdentityKey: Key = `X${encodeKeyU8(0)}`;
+export const slotMapKey: Key = `X${encodeKeyU8(1)}`;
+export const preparedTransactionPrefix: Key = `X${encodeKeyU8(2)}`;
+export const commitDecisionPrefix: Key = `X${encodeKeyU8(3)}`;
+export const incomingKeyPrefix: Key = `X${encodeKeyU8(4)}`;
+export const shardPlanKey: Key = `X${encodeKeyU8(5)}`;
+export const pointsSlotMapKey: Key = `X${encodeKeyU8(6)}`;
+export const leftoverPointsKey: Key = `X${encodeKeyU8(7)}`;
+export const seriesFeedBypassKey: Key = `X${encodeKeyU8(8)}`;
+export const nextPlacementKey: Key = `X${encodeKeyU8(9)}`;
+export const receivedMapsPrefix: Key = `X${encodeKeyU8(10)}`;
+export const logEndPrefix: Key = `X${encodeKeyU8(12)}`;
+export const completedMapVersionKey: Key = `X${encodeKeyU8(13)}`;
 
 export const noBytes = new Uint8Array(0);
 

@@ -1,6 +1,6 @@
 /** Implements `db.clock`, which exposes the database's clock to applications. */
 import { CronosError } from "../../base/errors.ts";
-import { invalidArgument } from "../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { checkDelay } from "../events/check-delay.ts";
@@ -49,7 +49,8 @@ export class SystemDatabaseClock implements DatabaseClock {
 
 function checkAfter(ms: number, fire: () => void): void {
   checkDelay("Clock after ms", ms);
-  if (typeof fire !== "function") throw invalidArgument("clock.after() fire", fire, "a function");
+  if (typeof fire !== "function")
+    throw invalidArgumentError("clock.after() fire", fire, "a function");
 }
 
 /** Replaces a simulated `database.clock` with its public wrapper, which validates arguments. */
@@ -79,7 +80,7 @@ class PublicSimulatedClock implements MovableClock {
   }
 
   step(ms: number): void {
-    if (!Number.isSafeInteger(ms)) throw invalidArgument("clock.step() ms", ms, "an integer");
+    if (!Number.isSafeInteger(ms)) throw invalidArgumentError("clock.step() ms", ms, "an integer");
     this.#clock.step(ms);
   }
 

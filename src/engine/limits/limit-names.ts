@@ -4,7 +4,7 @@
  * regardless of who wrote it, so only those have quotas.
  */
 import { CronosError } from "../../base/errors.ts";
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 
 /**
  * The kinds of subject (anything that can have limits) and their singular names. The keys are
@@ -87,7 +87,7 @@ export function limitsOfKind(kind: LimitSubjectKind): readonly LimitName[] {
 export function checkLimitValues(kind: LimitSubjectKind, values: LimitValues): void {
   const given = limitNames.filter((limit) => values[limit] !== undefined);
   if (given.length === 0) {
-    throw invalidField("limits", values, `at least one of ${limitsOfKind(kind).join(", ")}`);
+    throw invalidFieldError("limits", values, `at least one of ${limitsOfKind(kind).join(", ")}`);
   }
   for (const limit of given) {
     const { kinds, instead } = definitionOf(limit);
@@ -97,7 +97,7 @@ export function checkLimitValues(kind: LimitSubjectKind, values: LimitValues): v
     }
     const value = values[limit] ?? 0;
     if (!Number.isSafeInteger(value) || value < 1) {
-      throw invalidField(limit, value, "a whole number from 1; leave it out for no limit");
+      throw invalidFieldError(limit, value, "a whole number from 1; leave it out for no limit");
     }
   }
 }

@@ -3,7 +3,7 @@
  * Progress is written in the transaction that changes the events, so a lost response loses no
  * counts.
  */
-import { keyU32 } from "../../base/key.ts";
+import { encodeKeyU32 } from "../../base/key.ts";
 import {
   bulkTaskProgressPrefix,
   encodeJsonRowValue,
@@ -21,13 +21,13 @@ type Progress = Pick<BulkTaskRow, "scanned" | "matched" | "sample" | "createdAt"
 
 export function storeTaskProgress(tx: Transaction, task: BulkTaskRow): void {
   const { topicId = 0, id, scanned, matched, sample, createdAt } = task;
-  const prefix = bulkTaskProgressPrefix + keyU32(topicId);
+  const prefix = bulkTaskProgressPrefix + encodeKeyU32(topicId);
   const value = encodeJsonRowValue({ scanned, matched, sample, createdAt } satisfies Progress);
-  if (tx.get(prefix + keyU32(id)) === undefined) {
+  if (tx.get(prefix + encodeKeyU32(id)) === undefined) {
     const rows = [...tx.range(prefix, prefixEnd(prefix))];
     for (const [key] of rows.slice(0, -ROWS_MAX)) tx.delete(key);
   }
-  tx.put(prefix + keyU32(id), value);
+  tx.put(prefix + encodeKeyU32(id), value);
   tx.useReserve(value.length + 32);
 }
 
@@ -36,7 +36,9 @@ export function storeTaskProgress(tx: Transaction, task: BulkTaskRow): void {
  * because changed events no longer match.
  */
 export function withStoredProgress(view: ReadView, task: BulkTaskRow): BulkTaskRow {
-  const row = view.get(bulkTaskProgressPrefix + keyU32(task.topicId ?? 0) + keyU32(task.id));
+  const row = view.get(
+    bulkTaskProgressPrefix + encodeKeyU32(task.topicId ?? 0) + encodeKeyU32(task.id),
+  );
   const stored = row && decodeJsonRowValue<Progress>(row);
   const isAhead = stored?.createdAt === task.createdAt && stored.matched > task.matched;
   return isAhead ? { ...task, ...stored } : task;

@@ -1,6 +1,6 @@
 /** Stores and runs a database's bulk tasks (bulk-task.ts). Dry runs are kept only in memory. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import { keyU32 } from "../../base/key.ts";
+import { encodeKeyU32 } from "../../base/key.ts";
 import {
   bulkTaskPrefix,
   encodeJsonRowValue,
@@ -96,7 +96,7 @@ export class BulkTaskRunner {
     const row = { ...request, ...begun, id, user, createdAt: shard.now, ...place };
     const old = alike.filter(isTaskFinished).slice(0, -ENDED_TASKS_MAX);
     await this.#save(row, (tx) => {
-      for (const each of old) tx.delete(bulkTaskPrefix + keyU32(each.id));
+      for (const each of old) tx.delete(bulkTaskPrefix + encodeKeyU32(each.id));
     });
     for (const each of old) this.#rows.delete(each.id);
     this.#wake(id);
@@ -131,7 +131,7 @@ export class BulkTaskRunner {
       shard.run((tx) => {
         const value = encodeJsonRowValue(row);
         also?.(tx);
-        tx.put(bulkTaskPrefix + keyU32(row.id), value);
+        tx.put(bulkTaskPrefix + encodeKeyU32(row.id), value);
         // Use reserved disk space, because tasks are a way to free space on a full disk.
         tx.useReserve(value.length + 16);
       });

@@ -7,9 +7,9 @@
  * The task is stored as JSON, in the same transactions that do its work. So it resumes after a
  * restart or failover, and never changes an event twice.
  */
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import type { Key } from "../../base/key.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
 import type { ScanCursor } from "../../models/events/monitor/event-scan.ts";
 import type { EventsApi, EventState } from "../events/events-api.ts";
@@ -92,27 +92,32 @@ export function checkBulkTaskRequest(request: BulkTaskRequest): void {
   const { action, filter, at } = request;
   if (action === "delete-keys") return checkKeysFilter(filter);
   if (filter.topic === undefined)
-    throw invalidField("filter.topic", undefined, "the name of a topic");
+    throw invalidFieldError("filter.topic", undefined, "the name of a topic");
   const allowed = isDeadLetterTask(request) ? ["dead"] : unfinishedStates;
   const wrong = filter.states?.find((state) => !allowed.includes(state));
   if (wrong !== undefined) {
-    throw invalidField("filter.state", wrong, `${allowed.join(", ")}, for the action ${action}`);
+    throw invalidFieldError(
+      "filter.state",
+      wrong,
+      `${allowed.join(", ")}, for the action ${action}`,
+    );
   }
   const ofLetters = (["error", "pattern"] as const).find((name) => filter[name] !== undefined);
   if (ofLetters !== undefined && !isDeadLetterTask(request)) {
-    throw invalidField(
+    throw invalidFieldError(
       `filter.${ofLetters}`,
       filter[ofLetters],
       "none, except for retry and purge",
     );
   }
-  if (action === "move" && at === undefined) throw invalidField("at", at, "the new time, for move");
+  if (action === "move" && at === undefined)
+    throw invalidFieldError("at", at, "the new time, for move");
 }
 
 function checkKeysFilter({ prefix, ...others }: EventFilter): void {
-  if (!prefix) throw invalidField("filter.prefix", prefix, "a key prefix, for delete-keys");
-  checkWellFormed("Key prefix", prefix);
+  if (!prefix) throw invalidFieldError("filter.prefix", prefix, "a key prefix, for delete-keys");
+  checkWellFormedUnicode("Key prefix", prefix);
   const [name, value] = Object.entries(others).find(([, each]) => each !== undefined) ?? [];
   if (name !== undefined)
-    throw invalidField(`filter.${name}`, value, "only a prefix, for delete-keys");
+    throw invalidFieldError(`filter.${name}`, value, "only a prefix, for delete-keys");
 }

@@ -1,6 +1,6 @@
 /** The event filter of searches and bulk tasks, and its conversion to scans. */
-import { invalidField } from "../../base/invalid-argument.ts";
-import { keyU48Max } from "../../base/key.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
 import type { EventState } from "../../models/events/changes/event-state.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -39,10 +39,11 @@ export function checkTimeRange(times: Pick<EventFilter, "from" | "to">, now: num
     const time = times[name];
     if (time === undefined) continue;
     rejectTimeInSeconds(`Time ${name}`, time, now);
-    if (time < 0 || time >= keyU48Max) throw invalidField(name, time, "Unix ms from 1970 to 10888");
+    if (time < 0 || time >= KEY_U48_MAX)
+      throw invalidFieldError(name, time, "Unix ms from 1970 to 10888");
   }
   const { from = 0, to = Infinity } = times;
-  if (to <= from) throw invalidField("to", to, `a time after from, ${from}`);
+  if (to <= from) throw invalidFieldError("to", to, `a time after from, ${from}`);
 }
 
 /** Builds the scan for one topic. Returns undefined if the topic lacks the filter's group. */
@@ -54,7 +55,7 @@ export function buildEventScan(
   const groups = sharedGroups(model, topic);
   const group = groups.find(({ name }) => name === filter.group);
   if (group === undefined && filter.group !== undefined) return undefined;
-  const { states = eventStates, from = 0, to = keyU48Max + 1, order } = filter;
+  const { states = eventStates, from = 0, to = KEY_U48_MAX + 1, order } = filter;
   const matches = contentMatcher(filter);
   return { topic, groups, group, states: new Set(states), from, to, matches, order };
 }
@@ -64,7 +65,7 @@ export function buildDeadLetterScan(
   filter: EventFilter,
   reverse: boolean,
 ): DeadLetterScanQuery {
-  const { from = 0, to = keyU48Max + 1, error, pattern } = filter;
+  const { from = 0, to = KEY_U48_MAX + 1, error, pattern } = filter;
   return { groups, from, to, error, pattern, matches: contentMatcher(filter), reverse };
 }
 

@@ -6,7 +6,7 @@ import { isUtf8 } from "node:buffer";
 import { globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import {
   prefixThroughSeparator,
@@ -55,7 +55,8 @@ export async function listKeys(
 ): Promise<KeysPage> {
   const request = listKeysAccessRequest(viewer.namespace);
   viewer.requireAccess(request);
-  for (const name of ["prefix", "separator"] as const) checkWellFormed(`Key ${name}`, query[name]);
+  for (const name of ["prefix", "separator"] as const)
+    checkWellFormedUnicode(`Key ${name}`, query[name]);
   const prefix = toBinaryString(query.prefix ?? "");
   const scan: KeyPrefixScan = {
     space: new Keyspace(viewer.namespaceId),

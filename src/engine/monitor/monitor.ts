@@ -4,7 +4,7 @@
  * durable data.
  */
 import { CronosError } from "../../base/errors.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
@@ -106,7 +106,7 @@ export class Monitor {
   /** Returns an event's current state and history, or undefined if the id is unknown. */
   async eventDetails(topicName: string, id: string): Promise<EventDetails | undefined> {
     this.#viewer.require("get", topicName);
-    checkWellFormed("Event id", id);
+    checkWellFormedUnicode("Event id", id);
     const life = await this.#parts.reads().life(this.#idOf(topicName), id);
     if (life === undefined) return undefined;
     const { whereabouts: found } = life;

@@ -1,5 +1,5 @@
 /** Encodes the position at which a page ended as a token: JSON in base64url. */
-import { keyU48Max } from "../../base/key.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
 import { throwInvalidPageToken } from "../common/page.ts";
 
 export function encodePageToken(place: unknown): string {
@@ -30,7 +30,7 @@ export function areBoundedIntegers(value: unknown, maxima: readonly number[]): b
 }
 
 export const pageTokenFieldLimits = {
-  time: keyU48Max - 1,
+  time: KEY_U48_MAX - 1,
   group: 2 ** 32 - 1,
   partition: 0xffff,
 } as const;

@@ -3,7 +3,7 @@
  * copy is itself a node directory, which `cronosdb repair --yes` can make standalone.
  */
 import { copyRows } from "../../cluster/copy-rows.ts";
-import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
+import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { historyFile } from "../../cluster/history.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import { encodeRowPage } from "../../cluster/row-pages.ts";
@@ -29,7 +29,7 @@ export async function saveDivergedRows(
   await disk.makeDirectory(directory);
   await disk.syncDirectory(path);
   await nodeFile(disk, directory).write({ log: (await nodeFile(disk, path).read())?.log ?? "" });
-  const file = copyProgressFile(disk, directory);
+  const file = createRowCopyProgressFile(disk, directory);
   const copy = await openStore(`${directory}/store`);
   try {
     const ask = async (question: Buffer): Promise<Buffer> => encodeRowPage(base, question);

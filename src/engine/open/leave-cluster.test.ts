@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { SimulatedNode } from "../../../test/support/simulated-node.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
-import { initialCopyProgress } from "../../cluster/copy-rows.ts";
+import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
+import { initialRowCopyProgress } from "../../cluster/copy-rows.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";
@@ -119,6 +119,6 @@ test("detachNode() refuses rows that are not whole, or too old to be completed",
   await untilSettled(world.node.clock, log.trim(logIndex(7)));
   const connect = async () => world.connection;
   await assert.rejects(world.detach({ connect }), /does not reach back/);
-  await copyProgressFile(world.node.disk, "data").write(initialCopyProgress);
+  await createRowCopyProgressFile(world.node.disk, "data").write(initialRowCopyProgress);
   await assert.rejects(world.detach(), /still copying rows/);
 });

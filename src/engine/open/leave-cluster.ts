@@ -10,7 +10,7 @@
  * Nodes with several shards are handled by offline/detach-shards.ts.
  */
 import type { NodeConnection } from "../../cluster/connect-node.ts";
-import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
+import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { NodeHistory, historyFile } from "../../cluster/history.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { NodeState, ShutdownPosition } from "../../cluster/node-file.ts";
@@ -102,7 +102,7 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
   try {
     const state = await file.read();
     if (state !== undefined && (await findLogDirectory(disk, path)) === undefined) {
-      if ((await copyProgressFile(disk, path).read()) !== undefined)
+      if ((await createRowCopyProgressFile(disk, path).read()) !== undefined)
         throw incompleteCopyError(path);
       const base = await openStore(`${path}/store`);
       try {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
-import { keyU32 } from "../../base/key.ts";
+import { encodeKeyU32 } from "../../base/key.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { openFileTree } from "./open-file-tree.ts";
 
@@ -13,8 +13,8 @@ test("openFileTree() keeps each window of blocks in files of its own", async (co
   context.after(() => rm(directory, { recursive: true }));
   const tree = await openFileTree(new RealDisk(), directory, { warn: assert.fail });
   const value = Buffer.alloc(100);
-  const windows = [1, 2, 3].map((hour) => `Sb${keyU32(7)}${keyU32(hour)}`);
-  const keys = ["E1", ...windows.map((window) => `${window}${keyU32(1)}`), "Sc1", "Si\x01x"];
+  const windows = [1, 2, 3].map((hour) => `Sb${encodeKeyU32(7)}${encodeKeyU32(hour)}`);
+  const keys = ["E1", ...windows.map((window) => `${window}${encodeKeyU32(1)}`), "Sc1", "Si\x01x"];
   await tree.write(
     keys.map((key) => ({ kind: "put", key, value })),
     logIndex(1),

@@ -23,7 +23,7 @@ import type { NodeStream } from "../../cluster/node-stream.ts";
 import { NodeStreams } from "../../cluster/node-streams.ts";
 import { BrokerFindingsReporter } from "../../cluster/report-findings.ts";
 import { rejectDuplicateNodeName } from "../../cluster/node-request.ts";
-import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
+import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { catchUpWithLeader } from "../../cluster/catch-up.ts";
 import { ReplicaProcess } from "../../cluster/replica-process.ts";
@@ -200,7 +200,7 @@ function filesOf(
 ): Pick<ClusterNodeOptions, "copyPlace" | "historyFile" | "setAside" | "onRowsLeft"> {
   const { disk } = parts;
   return {
-    copyPlace: copyProgressFile(disk, path),
+    copyPlace: createRowCopyProgressFile(disk, path),
     historyFile: historyFile(disk, path),
     setAside: () => saveDivergedRows(path, parts),
     onRowsLeft: async (replica, history) => {

@@ -10,7 +10,7 @@
  * Queue "l" has the scripts of SCRIPT LOAD, and is copied from the meta shard to the others. Each
  * shard writes its own queue "e" for EVAL, which counts as empty if it is of an older generation.
  */
-import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, keyFromBytes, keyToBytes, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -82,7 +82,7 @@ class ScriptQueue {
   }
 
   #numberKey(number: number): Key {
-    return `${this.#prefix}q${keyU32(number >>> 0)}`;
+    return `${this.#prefix}q${encodeKeyU32(number >>> 0)}`;
   }
 }
 

@@ -1,5 +1,5 @@
 /** The custom headers of a webhook. Their values are often secrets, so no error contains one. */
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 
 const HEADERS_MAX = 32;
 const CHARACTERS_MAX = 8192;
@@ -28,12 +28,12 @@ export function normalizeCustomHeaders(
   const entries = Object.entries(given);
   if (entries.length > HEADERS_MAX || entries.flat().join("").length > CHARACTERS_MAX) {
     const expected = `at most ${HEADERS_MAX} headers with ${CHARACTERS_MAX} characters in total`;
-    throw invalidField("headers", undefined, expected);
+    throw invalidFieldError("headers", undefined, expected);
   }
   const headers = new Map<string, string>();
   for (const [givenName, value] of entries) {
     if (!namePattern.test(givenName)) {
-      throw invalidField(
+      throw invalidFieldError(
         "header name",
         undefined,
         "a letter or digit, then letters, digits, - _ or .",
@@ -41,10 +41,11 @@ export function normalizeCustomHeaders(
     }
     const name = givenName.toLowerCase();
     if (reservedNames.has(name) || reservedPrefixes.some((prefix) => name.startsWith(prefix))) {
-      throw invalidField("header", name, "a name that is not reserved for the server");
+      throw invalidFieldError("header", name, "a name that is not reserved for the server");
     }
-    if (headers.has(name)) throw invalidField("header", name, "each name only once");
-    if (!valuePattern.test(value)) throw invalidField("header", name, "a value of printable ASCII");
+    if (headers.has(name)) throw invalidFieldError("header", name, "each name only once");
+    if (!valuePattern.test(value))
+      throw invalidFieldError("header", name, "a value of printable ASCII");
     headers.set(name, value);
   }
   return Object.fromEntries(headers);

@@ -3,7 +3,7 @@
  * so that its libraries can verify them.
  */
 import { createHash, createHmac } from "node:crypto";
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import type { Random } from "../../ports/random.ts";
 
 const PREFIX = "whsec_";
@@ -19,7 +19,11 @@ export function checkSecret(secret: string): void {
   const { min, max } = SECRET_BYTES;
   const isWritten = PREFIX + key.toString("base64") === secret;
   if (isWritten && key.length >= min && key.length <= max) return;
-  throw invalidField("secret", undefined, `${PREFIX} and ${min} to ${max} random bytes in base64`);
+  throw invalidFieldError(
+    "secret",
+    undefined,
+    `${PREFIX} and ${min} to ${max} random bytes in base64`,
+  );
 }
 
 /** Returns an id that is the same for every attempt. It is a hash, so it is always header-safe. */

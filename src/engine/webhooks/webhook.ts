@@ -1,7 +1,7 @@
 /**
  * The types of webhooks. With a webhook, the server consumes a group and posts each event to a URL.
  */
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import { redactUrlSecrets } from "../../base/redact-url.ts";
 
 const URL_CHARACTERS_MAX = 2000;
@@ -70,5 +70,9 @@ export interface WebhookSender {
 export function parseWebhookUrl(text: string): URL {
   const url = text.length <= URL_CHARACTERS_MAX && URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol === "http:" || url?.protocol === "https:") return url;
-  throw invalidField("url", redactUrlSecrets(text), "a URL that begins with https:// or http://");
+  throw invalidFieldError(
+    "url",
+    redactUrlSecrets(text),
+    "a URL that begins with https:// or http://",
+  );
 }

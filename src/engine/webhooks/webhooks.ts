@@ -5,7 +5,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { redactUrlSecrets } from "../../base/redact-url.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -241,7 +241,7 @@ export class Webhooks {
   #allowedToChange(caller: WebhookCaller, { topic, group }: TopicAndGroup): MonitorViewer {
     const viewer = this.#viewerOf(caller);
     viewer.require("createGroup", topic);
-    checkWellFormed("Group", group);
+    checkWellFormedUnicode("Group", group);
     return viewer;
   }
 

@@ -3,7 +3,7 @@
  * points, and that area divided by its duration. Unlike integral(), every window that a line
  * crosses gets its share, also a window without points.
  */
-import { maxOf, minOf } from "../../base/bigints.ts";
+import { maxBigInt, minBigInt } from "../../base/bigints.ts";
 import { QueryError } from "../select/compile/query-error.ts";
 import type { IntegralOptions } from "./integral.ts";
 import type { EmitPoint, FieldValue, PointFunction } from "./point-function.ts";
@@ -74,13 +74,13 @@ export class TimeWeightedFunction implements PointFunction {
       const part = Number(time - early.time) / Number(late.time - early.time);
       return early.value + (late.value - early.value) * part;
     };
-    let low = maxOf(early.time, this.#start);
-    let high = minOf(late.time, this.#end);
+    let low = maxBigInt(early.time, this.#start);
+    let high = minBigInt(late.time, this.#end);
     while (low < high) {
       const inside = isAscending ? low : high - 1n;
       const { start = low, end = high } = windowOf?.(inside) ?? {};
-      const from = maxOf(low, start);
-      const to = minOf(high, end);
+      const from = maxBigInt(low, start);
+      const to = minBigInt(high, end);
       const open = this.#enter(inside, emit);
       open.area += 0.5 * (valueAt(from) + valueAt(to)) * Number(to - from);
       open.duration += to - from;

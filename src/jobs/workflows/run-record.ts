@@ -12,7 +12,7 @@
  * Document and event always change in one transaction. Users' values are JSON text, so that their
  * field names mean nothing to the query language.
  */
-import { invalidArgument } from "../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import { formatTruncatedStack, formatErrorSummary } from "../../base/thrown-text.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { WorkflowState, WorkflowStep } from "../../engine/library/workflows-api.ts";
@@ -98,7 +98,7 @@ export const failureFieldsToUnset = {
 export function checkWorkflowName(name: unknown): asserts name is string {
   const isValid = typeof name === "string" && /^[^\0]+$/.test(name) && name.isWellFormed();
   if (isValid && Buffer.byteLength(name) <= NAME_BYTES_MAX) return;
-  throw invalidArgument("Workflow name", name, `text of 1 to ${NAME_BYTES_MAX} bytes`);
+  throw invalidArgumentError("Workflow name", name, `text of 1 to ${NAME_BYTES_MAX} bytes`);
 }
 
 /** Returns the name that the workflow's topic and bucket share. */

@@ -20,7 +20,7 @@
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { keyU48, keyU8, readKeyU48 } from "../../base/key.ts";
+import { encodeKeyU48, encodeKeyU8, readKeyU48 } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
@@ -32,8 +32,8 @@ export const TOKEN_OVERHEAD_BYTES = 256;
 /** The maximum number of expired outcomes that each write removes. */
 const REMOVED_AT_ONCE = 4;
 
-const outcomeKind: Key = `T${keyU8(0)}`;
-const ageKind: Key = `T${keyU8(1)}`;
+const outcomeKind: Key = `T${encodeKeyU8(0)}`;
+const ageKind: Key = `T${encodeKeyU8(1)}`;
 const COMMITTED = 1;
 const ABORTED = 2;
 const STAMP_AT = 7;
@@ -109,7 +109,7 @@ function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => 
 function removeOld(tx: Transaction): void {
   const until = tx.now - TOKEN_RETENTION_MS + 1;
   if (until <= 0) return;
-  const rows = tx.range(ageKind, ageKind + keyU48(until), { limit: REMOVED_AT_ONCE });
+  const rows = tx.range(ageKind, ageKind + encodeKeyU48(until), { limit: REMOVED_AT_ONCE });
   const old = Array.from(rows, ([key]) => key);
   for (const key of old) {
     assert(readKeyU48(key, ageKind.length) < until, "Only what is old enough is removed");
@@ -119,7 +119,7 @@ function removeOld(tx: Transaction): void {
 }
 
 function ageKey(time: number, token: Key): Key {
-  return ageKind + keyU48(time) + token;
+  return ageKind + encodeKeyU48(time) + token;
 }
 
 function head(state: number, time: number): Buffer {

@@ -6,7 +6,7 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
-import { keyFromBytes, keyToBytes, keyU32 } from "../../base/key.ts";
+import { keyFromBytes, keyToBytes, encodeKeyU32 } from "../../base/key.ts";
 import { readDocument } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -41,7 +41,7 @@ export interface Binding {
 /** Returns the bindings of one namespace or of all namespaces, sorted by name within each. */
 export function listBindings(view: ReadView, namespaceId?: number): readonly Binding[] {
   const head =
-    namespaceId === undefined ? bindingRowPrefix : bindingRowPrefix + keyU32(namespaceId);
+    namespaceId === undefined ? bindingRowPrefix : bindingRowPrefix + encodeKeyU32(namespaceId);
   const { start, end } = rowRangeOfPrefix(head);
   return Array.from(view.range(start, end), ([row, value]) => decode(row, asBuffer(value)));
 }
@@ -86,7 +86,7 @@ export function deleteBinding(tx: Transaction, namespaceId: number, name: string
 }
 
 function bindingKey(namespaceId: number, name: string): Key {
-  return bindingRowPrefix + keyU32(namespaceId) + keyFromBytes(Buffer.from(name, "utf8"));
+  return bindingRowPrefix + encodeKeyU32(namespaceId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 
 function decode(row: Key, value: Buffer): Binding {

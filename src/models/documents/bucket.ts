@@ -3,7 +3,7 @@
  * immutable: use withIndex() or object spread to make a modified copy.
  */
 import { readDocument } from "../../bson/read.ts";
-import { Binary, documentOf, isArray, isDocument } from "../../bson/types.ts";
+import { Binary, bsonDocumentFromFields, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { decodePlacement, encodePlacement } from "./placement.ts";
@@ -160,7 +160,7 @@ const REBUILDING = "rebuilding";
 export function encodeBucket(bucket: Bucket): Buffer {
   const { id, uuid, settings, indexes, isRemoved, hasLongIds } = bucket;
   return encodeDocument(
-    documentOf({
+    bsonDocumentFromFields({
       id,
       uuid: new Binary(subtypeUuid, uuid),
       collation: settings.collation,
@@ -182,7 +182,7 @@ function encodeIndex(index: Index): BsonDocument {
   const { collation, hasStaleEntries: isStale = false } = index;
   const isFolded = collation !== undefined && index.fields.length > 0;
   const state = index.isRebuilding === true ? REBUILDING : index.state;
-  return documentOf({
+  return bsonDocumentFromFields({
     id: index.id,
     name: index.name,
     key: index.key,

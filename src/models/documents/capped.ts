@@ -10,7 +10,7 @@
  * in id order. A bucket without a state row has only old documents, so no migration is needed.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
-import { keyFromBytes, keyToBytes, keyU48, readKeyU48 } from "../../base/key.ts";
+import { keyFromBytes, keyToBytes, encodeKeyU48, readKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { Steps } from "../../mql/steps.ts";
@@ -84,7 +84,7 @@ export function* idsInInsertionOrder(
   const head = cappedOrderPrefix(bucketId);
   if (!reverse) yield* oldIds(view, bucketId, { ...state, reverse });
   let steps = 0;
-  for (const [, idKey] of view.range(head + keyU48(state.first), rowRangeOfPrefix(head).end, {
+  for (const [, idKey] of view.range(head + encodeKeyU48(state.first), rowRangeOfPrefix(head).end, {
     reverse,
   })) {
     if (++steps % STEP_ROWS === 0) yield undefined;
@@ -141,7 +141,7 @@ export class CappedInsertionOrder {
     const tx = this.#tx;
     const id = this.#bucketId;
     const position = this.#loadedState.next++;
-    tx.put(cappedOrderPrefix(id) + keyU48(position), keyToBytes(idKey));
+    tx.put(cappedOrderPrefix(id) + encodeKeyU48(position), keyToBytes(idKey));
     tx.reserve(cappedPositionPrefix(id) + idKey, NUMBER_BYTES).writeUIntLE(
       position,
       0,
@@ -160,7 +160,7 @@ export class CappedInsertionOrder {
       this.#isChanged = true;
       return;
     }
-    tx.delete(cappedOrderPrefix(id) + keyU48(asBuffer(value).readUIntLE(0, NUMBER_BYTES)));
+    tx.delete(cappedOrderPrefix(id) + encodeKeyU48(asBuffer(value).readUIntLE(0, NUMBER_BYTES)));
     tx.delete(cappedPositionPrefix(id) + idKey);
   }
 
@@ -194,7 +194,7 @@ export class CappedInsertionOrder {
       if (idKey !== undefined) return (state.oldFrom = idKey);
     }
     const head = cappedOrderPrefix(id);
-    const start = head + keyU48(state.first);
+    const start = head + encodeKeyU48(state.first);
     const value = tx.get(start);
     const [row] = value
       ? [[start, value] as const]

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { encodeKeyBytes, keyU32 } from "../../base/key.ts";
+import { encodeKeyBytes, encodeKeyU32 } from "../../base/key.ts";
 import { IndexEntryBatch } from "./entry-batch.ts";
 
 /** Returns the number of steps of the sort. */
 function check(keys: readonly string[]): number {
   const batch = new IndexEntryBatch("head");
   const entries = keys.map((key, id) => {
-    const idKey = keyU32(id) + "i".repeat(id % 3);
+    const idKey = encodeKeyU32(id) + "i".repeat(id % 3);
     batch.add(key, idKey);
     return `head${key}${idKey} ${idKey.length}`;
   });
@@ -28,6 +28,9 @@ test("IndexEntryBatch returns its entries in the order of their row keys", () =>
 });
 
 test("IndexEntryBatch sorts many entries in several steps", () => {
-  const keys = Array.from({ length: 40_000 }, (_, at) => `\x10${keyU32((at * 7_919) % 9_973)}`);
+  const keys = Array.from(
+    { length: 40_000 },
+    (_, at) => `\x10${encodeKeyU32((at * 7_919) % 9_973)}`,
+  );
   assert.ok(check(keys) > 5);
 });

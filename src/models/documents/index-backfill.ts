@@ -13,7 +13,7 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
-import { keyToBytes, keyU32 } from "../../base/key.ts";
+import { keyToBytes, encodeKeyU32 } from "../../base/key.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -112,7 +112,7 @@ export class IndexBackfillBatch {
     if (this.#isReading) this.#read(tx, slice);
     this.#isWriting = !this.#isReading && this.#sort(slice);
     this.#isDone = this.#isWriting && this.#write(tx);
-    this.#stored = keyToBytes(keyU32(++this.#operations) + (this.#lastRead ?? ""));
+    this.#stored = keyToBytes(encodeKeyU32(++this.#operations) + (this.#lastRead ?? ""));
     tx.put(indexBatchKey(this.#position.indexId), this.#stored);
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
-import { missingValueKey, orderedKey } from "../../bson/ordered-key.ts";
+import { missingValueKey, encodeOrderedKey } from "../../bson/ordered-key.ts";
 import { undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
@@ -34,7 +34,7 @@ function rulesOf(key: object, more: Partial<Index> = {}): CompiledIndex {
 
 const keyOf = (...values: readonly (BsonValue | undefined)[]): string => {
   return values
-    .map((value) => (value === undefined ? missingValueKey : orderedKey(value)))
+    .map((value) => (value === undefined ? missingValueKey : encodeOrderedKey(value)))
     .join("");
 };
 

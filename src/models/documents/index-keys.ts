@@ -7,9 +7,9 @@
  */
 import type { Key } from "../../base/key.ts";
 import {
-  invertedKey,
+  toDescendingKey,
   missingValueKey,
-  orderedKey,
+  encodeOrderedKey,
   orderedKeyOfRaw,
 } from "../../bson/ordered-key.ts";
 import { ElementCursor, findElement, readValue } from "../../bson/read.ts";
@@ -62,7 +62,7 @@ const widerTypes: ReadonlyMap<number, readonly number[]> = new Map([
   [bsonTypes.double, [bsonTypes.decimal128]],
 ]);
 
-const emptyArrayKey = orderedKey(undefinedValue);
+const emptyArrayKey = encodeOrderedKey(undefinedValue);
 
 /** Finds the keys of documents in one index. */
 export class IndexKeyExtractor {
@@ -163,7 +163,7 @@ export class IndexKeyExtractor {
     let key = "";
     for (let at = 0; at < places.length; at++) {
       const part = this.#keyAt(places[at] as PathPosition, at);
-      key += this.#paths[at]?.isDescending === true ? invertedKey(part) : part;
+      key += this.#paths[at]?.isDescending === true ? toDescendingKey(part) : part;
     }
     return key;
   }
@@ -176,7 +176,7 @@ export class IndexKeyExtractor {
     if (this.#index.types !== undefined) this.#checkType(value, at);
     if (this.#foldText !== undefined && value.type === bsonTypes.string) {
       const text = value.bytes.toString("utf8", value.at + 4, value.end - 1);
-      return orderedKey(this.#foldText(text));
+      return encodeOrderedKey(this.#foldText(text));
     }
     return orderedKeyOfRaw(value);
   }

@@ -8,7 +8,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { movedError } from "../../base/outcome.ts";
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
 
@@ -86,7 +86,7 @@ export function shardOfDocument(layout: BucketShardLayout, document: Buffer): nu
 }
 
 export function encodePlacement({ shards, key, move }: BucketPlacement): BsonDocument {
-  return documentOf({ shards, key, move: move && documentOf({ ...move }) });
+  return bsonDocumentFromFields({ shards, key, move: move && bsonDocumentFromFields({ ...move }) });
 }
 
 export function decodePlacement(row: BsonDocument): BucketPlacement {

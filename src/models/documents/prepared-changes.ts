@@ -3,7 +3,7 @@
  * recorded when the transaction finishes.
  */
 import { readDocument } from "../../bson/read.ts";
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
 import type { ChangedBucket } from "./changes.ts";
@@ -24,7 +24,12 @@ export function encodeUnwatchedWrites(
 ): Buffer {
   const { namespace, bucket } = place;
   const kinds = fits ? written.map(({ kind }) => kind).join() : undefined;
-  const head = documentOf({ namespace, bucket, uuid: place.uuid?.toString("hex"), kinds });
+  const head = bsonDocumentFromFields({
+    namespace,
+    bucket,
+    uuid: place.uuid?.toString("hex"),
+    kinds,
+  });
   const parts = [encodeDocument(head)];
   for (const { before = none, after = none } of written) parts.push(before, after);
   return Buffer.concat(parts);

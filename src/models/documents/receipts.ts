@@ -18,7 +18,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { joinKey, keyU32, readKeyU32 } from "../../base/key.ts";
+import { joinKey, encodeKeyU32, readKeyU32 } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { ElementCursor, int32At, readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -280,7 +280,7 @@ const FIRST_BYTES = receiptRowPrefix.length + SESSION_BYTES;
 const FURTHER_BYTES = FIRST_BYTES + 4;
 
 function keyOf({ session, statement }: RetryableWriteId): Key {
-  return statement === 0 ? session : joinKey(session, keyU32(statement));
+  return statement === 0 ? session : joinKey(session, encodeKeyU32(statement));
 }
 
 function apartKeyOf(name: RetryableWriteId): Key {

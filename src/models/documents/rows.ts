@@ -26,9 +26,10 @@
  *                                                                 change that shard 0 has stored
  *
  * Integers are big-endian in keys and little-endian in values; names are UTF-8. Buckets and indexes
- * take their ids from one counter, and an id is never reused. An id key is the orderedKey() of the
- * _id. Each field of an entry is encoded with orderedKey(), and inverted if it is descending (see
- * bson/ordered-key.ts). Keys that are too long are truncated and end in a hash (shortenKey()).
+ * take their ids from one counter, and an id is never reused. An id key is the encodeOrderedKey()
+ * of the _id. Each field of an entry is encoded with encodeOrderedKey(), and inverted if it is
+ * descending (see bson/ordered-key.ts). Keys that are too long are truncated and end in a hash
+ * (shortenKey()).
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -36,9 +37,9 @@ import {
   keyAfterPrefix,
   keyFromBytes,
   keyToBytes,
-  keyU32,
-  keyU48,
-  keyU8,
+  encodeKeyU32,
+  encodeKeyU48,
+  encodeKeyU8,
   readKeyU32,
   readKeyU48,
 } from "../../base/key.ts";
@@ -48,23 +49,23 @@ import { keyBytesMax } from "../../store/base-tree.ts";
 
 export const documentsPrefix: Key = "D";
 
-export const nextIdKey: Key = `D${keyU8(0)}`;
-const bucketKind: Key = `D${keyU8(1)}`;
-const documentKind: Key = `D${keyU8(2)}`;
-const entryKind: Key = `D${keyU8(3)}`;
-const totalsKind: Key = `D${keyU8(4)}`;
-const changeKind: Key = `D${keyU8(5)}`;
-export const nextChangeKey: Key = `D${keyU8(6)}`;
-export const watchedScopesKey: Key = `D${keyU8(7)}`;
-const buildKind: Key = `D${keyU8(8)}`;
-const vectorKind: Key = `D${keyU8(9)}`;
-export const bindingRowPrefix: Key = `D${keyU8(10)}`;
-export const receiptRowPrefix: Key = `D${keyU8(11)}`;
-const orderKind: Key = `D${keyU8(12)}`;
-const positionKind: Key = `D${keyU8(13)}`;
-const removedKind: Key = `D${keyU8(14)}`;
-const batchKind: Key = `D${keyU8(15)}`;
-const collectedKind: Key = `D${keyU8(16)}`;
+export const nextIdKey: Key = `D${encodeKeyU8(0)}`;
+const bucketKind: Key = `D${encodeKeyU8(1)}`;
+const documentKind: Key = `D${encodeKeyU8(2)}`;
+const entryKind: Key = `D${encodeKeyU8(3)}`;
+const totalsKind: Key = `D${encodeKeyU8(4)}`;
+const changeKind: Key = `D${encodeKeyU8(5)}`;
+export const nextChangeKey: Key = `D${encodeKeyU8(6)}`;
+export const watchedScopesKey: Key = `D${encodeKeyU8(7)}`;
+const buildKind: Key = `D${encodeKeyU8(8)}`;
+const vectorKind: Key = `D${encodeKeyU8(9)}`;
+export const bindingRowPrefix: Key = `D${encodeKeyU8(10)}`;
+export const receiptRowPrefix: Key = `D${encodeKeyU8(11)}`;
+const orderKind: Key = `D${encodeKeyU8(12)}`;
+const positionKind: Key = `D${encodeKeyU8(13)}`;
+const removedKind: Key = `D${encodeKeyU8(14)}`;
+const batchKind: Key = `D${encodeKeyU8(15)}`;
+const collectedKind: Key = `D${encodeKeyU8(16)}`;
 
 /** The length of the row prefix ("D", kind and id) before an id key or an entry's fields. */
 export const ROW_PREFIX_BYTES = 6;
@@ -95,7 +96,7 @@ export function shortenKey(key: Key, bytesMax: number): Key {
 }
 
 export function bucketKey(namespaceId: number, name: string): Key {
-  return bucketKind + keyU32(namespaceId) + nameKey(name);
+  return bucketKind + encodeKeyU32(namespaceId) + nameKey(name);
 }
 
 /** The number of encoded bucket names that are cached, since every query looks up its bucket. */
@@ -105,7 +106,7 @@ const nameKey = memoize(NAMES_MAX, (name) => keyFromBytes(Buffer.from(name, "utf
 /** Returns the row range of the bucket definitions in one namespace or in all namespaces. */
 export function bucketDefinitionRange(namespaceId?: number): RowRange {
   return rowRangeOfPrefix(
-    namespaceId === undefined ? bucketKind : bucketKind + keyU32(namespaceId),
+    namespaceId === undefined ? bucketKind : bucketKind + encodeKeyU32(namespaceId),
   );
 }
 
@@ -116,26 +117,26 @@ export function readBucketKey(row: Key): { readonly namespaceId: number; readonl
 
 /** Returns the row key prefix of a bucket's documents. */
 export function documentRowPrefix(bucketId: number): Key {
-  return documentKind + keyU32(bucketId);
+  return documentKind + encodeKeyU32(bucketId);
 }
 
 /** Returns the row key prefix of an index's entries. */
 export function indexEntryPrefix(indexId: number): Key {
-  return entryKind + keyU32(indexId);
+  return entryKind + encodeKeyU32(indexId);
 }
 
 /** Returns the row key prefix of a vector index. */
 export function vectorRowPrefix(indexId: number): Key {
-  return vectorKind + keyU32(indexId);
+  return vectorKind + encodeKeyU32(indexId);
 }
 
 /** Returns the prefix of the rows that list a capped bucket's documents in insertion order. */
 export function cappedOrderPrefix(bucketId: number): Key {
-  return orderKind + keyU32(bucketId);
+  return orderKind + encodeKeyU32(bucketId);
 }
 
 export function cappedPositionPrefix(bucketId: number): Key {
-  return positionKind + keyU32(bucketId);
+  return positionKind + encodeKeyU32(bucketId);
 }
 
 /** Returns the range of all rows with the prefix `start`. */
@@ -160,7 +161,7 @@ export function idKeyOffset(row: Key, value: Uint8Array): number {
 }
 
 export function bucketTotalsKey(bucketId: number): Key {
-  return totalsKind + keyU32(bucketId);
+  return totalsKind + encodeKeyU32(bucketId);
 }
 
 /** Returns the bucket id of a totals row, or undefined for any other kind of row. */
@@ -169,11 +170,11 @@ export function bucketIdOfTotalsKey(row: Key): number | undefined {
 }
 
 export function collectedChangesKey(shard: number): Key {
-  return collectedKind + keyU8(shard);
+  return collectedKind + encodeKeyU8(shard);
 }
 
 export function changeKey(number: number): Key {
-  return changeKind + keyU48(number);
+  return changeKind + encodeKeyU48(number);
 }
 
 export function readChangeKey(row: Key): number {
@@ -187,14 +188,14 @@ export const changeLogRange: RowRange = rowRangeOfPrefix(changeKind);
 export const UNIQUE_CHECK_MARKER: Key = "\xff";
 
 export function indexBuildKey(indexId: number): Key {
-  return buildKind + keyU32(indexId);
+  return buildKind + encodeKeyU32(indexId);
 }
 
 /** Returns the prefix of the rows that mark entries removed during an index build. */
 export function removedEntryPrefix(indexId: number): Key {
-  return removedKind + keyU32(indexId);
+  return removedKind + encodeKeyU32(indexId);
 }
 
 export function indexBatchKey(indexId: number): Key {
-  return batchKind + keyU32(indexId);
+  return batchKind + encodeKeyU32(indexId);
 }

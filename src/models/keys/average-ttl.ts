@@ -1,5 +1,5 @@
 /** Estimates the average time to live of a namespace's keys, for statistics. */
-import { keyU48 } from "../../base/key.ts";
+import { encodeKeyU48 } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { KeyContext } from "./keys.ts";
 import { expiryPrefix, expiryPrefixEnd, readExpiryKey } from "./rows.ts";
@@ -16,7 +16,7 @@ export function averageTtl(view: ReadView, { space, now }: KeyContext): number {
   let count = 0;
   for (const reverse of [false, true]) {
     const options = { reverse, limit: SAMPLE_KEYS };
-    for (const [key] of view.range(expiryPrefix + keyU48(now), expiryPrefixEnd, options)) {
+    for (const [key] of view.range(expiryPrefix + encodeKeyU48(now), expiryPrefixEnd, options)) {
       const { at, namespaceId } = readExpiryKey(key);
       if (namespaceId !== space.namespaceId) continue;
       sum += at - now;

@@ -2,7 +2,7 @@
  * Operations on keys of any type: existence, deletion, expiry, renaming, copying, listing.
  */
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -250,12 +250,12 @@ function randomCursor(view: ReadView, space: Keyspace, random: Random): Key {
   while (same < low.length && low[same] === high[same]) same++;
   const lowest = low.length > same ? low.charCodeAt(same) : 0;
   const highest = high.length > same ? high.charCodeAt(same) : 0xff;
-  let place = low.slice(0, same) + keyU8(lowest + random.below(highest - lowest + 1));
+  let place = low.slice(0, same) + encodeKeyU8(lowest + random.below(highest - lowest + 1));
   // Draw further bytes from the range that real keys use, which always includes the digits.
   for (let index = same + 1; index < Math.min(low.length, high.length, same + 9); index++) {
     const a = Math.min(low.charCodeAt(index), high.charCodeAt(index), 0x30);
     const b = Math.max(low.charCodeAt(index), high.charCodeAt(index), 0x39);
-    place += keyU8(a + random.below(b - a + 1));
+    place += encodeKeyU8(a + random.below(b - a + 1));
   }
   return place;
 }

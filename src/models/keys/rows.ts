@@ -27,15 +27,15 @@ import {
   joinKey,
   keyAfterPrefix,
   encodeKeyBytes,
-  keyU32,
-  keyU48,
-  keyU8,
+  encodeKeyU32,
+  encodeKeyU48,
+  encodeKeyU8,
   readKeyU32,
   readKeyU48,
 } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
 
-const kind = (number: number): Key => `K${keyU8(number)}`;
+const kind = (number: number): Key => `K${encodeKeyU8(number)}`;
 export const keyCountPrefix: Key = kind(0);
 export const keyCountPrefixEnd: Key = kind(1);
 export const headerRowPrefix: Key = kind(1);
@@ -79,7 +79,7 @@ export class Keyspace {
 
   constructor(namespaceId: number) {
     this.namespaceId = namespaceId;
-    this.#namespace = keyU32(namespaceId);
+    this.#namespace = encodeKeyU32(namespaceId);
     this.countKey = keyCountPrefix + this.#namespace;
     this.headers = headerRowPrefix + this.#namespace;
     this.#lastHeader = this.headers;
@@ -119,7 +119,7 @@ export class Keyspace {
 
   /** Returns the row key of a key's entry in the expiry index. */
   expiry(key: Key, at: number): Key {
-    return expiryPrefix + keyU48(at) + this.#namespace + shortenLongName(key);
+    return expiryPrefix + encodeKeyU48(at) + this.#namespace + shortenLongName(key);
   }
 }
 

@@ -10,12 +10,18 @@
  * namespaces have the parent ROOT_PARENT_ID. The namespace "global" has id 0 and no row.
  */
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU8 } from "../../base/key.ts";
+import {
+  keyAfterPrefix,
+  keyFromBytes,
+  keyToBytes,
+  encodeKeyU32,
+  encodeKeyU8,
+} from "../../base/key.ts";
 
-export const childRowPrefix: Key = `N${keyU8(1)}`;
+export const childRowPrefix: Key = `N${encodeKeyU8(1)}`;
 const NAME_AT = 6;
 
-export const nextIdKey: Key = `N${keyU8(0)}`;
+export const nextIdKey: Key = `N${encodeKeyU8(0)}`;
 
 /** The parent id of top-level namespaces. */
 export const ROOT_PARENT_ID = 0xffffffff;
@@ -30,12 +36,12 @@ export interface NamespaceRow {
 }
 
 export function childKey(parentId: number, name: string): Key {
-  return childRowPrefix + keyU32(parentId) + keyFromBytes(Buffer.from(name, "utf8"));
+  return childRowPrefix + encodeKeyU32(parentId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 
 /** Bounds of the rows of a namespace's children. */
 export function childRowRange(parentId: number): { readonly start: Key; readonly end: Key } {
-  const start = childRowPrefix + keyU32(parentId);
+  const start = childRowPrefix + encodeKeyU32(parentId);
   return { start, end: keyAfterPrefix(start) as Key };
 }
 

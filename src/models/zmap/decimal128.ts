@@ -5,13 +5,13 @@
  * The exponent is kept: 2.50 is 250e-2. Sums are exact, then rounded to 34 digits, half to even.
  */
 import { CronosError } from "../../base/errors.ts";
-import { decimalOf, signedCoefficient } from "../../bson/decimal-arithmetic.ts";
+import { decimalFromBigInt, signedCoefficient } from "../../bson/decimal-arithmetic.ts";
 import {
   finiteDecimalPattern,
   formatPlainNotation,
   formatScientificNotation,
 } from "../../bson/decimal-text.ts";
-import { DECIMAL128_EXPONENT_MIN, readDecimal, writeDecimal } from "../../bson/decimal.ts";
+import { DECIMAL128_EXPONENT_MIN, unpackDecimal128, packDecimal128 } from "../../bson/decimal.ts";
 import type { Decimal as AnyDecimal, FiniteDecimal } from "../../bson/decimal.ts";
 import { Decimal128 } from "../../bson/types.ts";
 
@@ -56,12 +56,12 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
 
 /** Throws INVALID_ARGUMENT for a number that is too large or too small. */
 export function encodeDecimal128(decimal: Decimal): Buffer {
-  return writeDecimal(fitted(decimal)).bytes;
+  return packDecimal128(fitted(decimal)).bytes;
 }
 
 /** Throws INVALID_ARGUMENT for infinity and NaN. */
 export function decodeDecimal128(bytes: Buffer): Decimal {
-  const decimal = readDecimal(new Decimal128(bytes));
+  const decimal = unpackDecimal128(new Decimal128(bytes));
   if (decimal.kind !== "finite") {
     throw new CronosError(
       "INVALID_ARGUMENT",
@@ -83,12 +83,12 @@ export function decimalText(
 /** Returns the number rounded to 34 digits, with an exponent that can be stored. */
 function fitted(decimal: Decimal): FiniteDecimal {
   const { coefficient, exponent } = decimal;
-  const result = decimalOf(coefficient, exponent);
+  const result = decimalFromBigInt(coefficient, exponent);
   // Underflow: the exponent's lower limit removes digits that the limit of 34 digits would keep.
   const isUnderflow =
     exponent < DECIMAL128_EXPONENT_MIN &&
     significantDigits(result) !==
-      significantDigits(decimalOf(coefficient, DECIMAL128_EXPONENT_MIN));
+      significantDigits(decimalFromBigInt(coefficient, DECIMAL128_EXPONENT_MIN));
   if (result.kind === "finite" && !isUnderflow) return result;
   const shown = decimalText(decimal, formatScientificNotation);
   throw new CronosError(

@@ -11,7 +11,7 @@
  * short key with those bytes. A group's rows are ordered by hash, so a scan must sort them.
  */
 import type { Key } from "../../base/key.ts";
-import { joinKey, keyAfterPrefix, keyFromBytes, keyU32, readKeyU32 } from "../../base/key.ts";
+import { joinKey, keyAfterPrefix, keyFromBytes, encodeKeyU32, readKeyU32 } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
 
 /** The longest key that is stored unchanged in its row key. */
@@ -43,7 +43,7 @@ export class ZMapKeyspace {
 
   constructor(namespaceId: number) {
     this.namespaceId = namespaceId;
-    this.start = `Z${keyU32(namespaceId)}`;
+    this.start = `Z${encodeKeyU32(namespaceId)}`;
     this.end = keyAfterPrefix(this.start) as Key;
   }
 

@@ -3,7 +3,7 @@
  * groups are then combined. Accumulators that depend on the order or grow with the input are not
  * split.
  */
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { StageSpec } from "../pipeline/parse-stages.ts";
 
@@ -26,14 +26,14 @@ const combinedBy: ReadonlyMap<string, string> = new Map([
  */
 export function splitGroupStage({ name, argument }: StageSpec): PartialGroup | undefined {
   if (name === "$group") return split(argument as BsonDocument, []);
-  const count = documentOf({ $sum: 1 });
+  const count = bsonDocumentFromFields({ $sum: 1 });
   if (name === "$sortByCount") {
-    const sort = documentOf({ $sort: documentOf({ count: -1 }) });
-    return split(documentOf({ _id: argument, count }), [sort]);
+    const sort = bsonDocumentFromFields({ $sort: bsonDocumentFromFields({ count: -1 }) });
+    return split(bsonDocumentFromFields({ _id: argument, count }), [sort]);
   }
   if (name !== "$count") return undefined;
-  const named = documentOf({ $replaceWith: new Map([[argument as string, "$count"]]) });
-  return split(documentOf({ _id: null, count }), [named]);
+  const named = bsonDocumentFromFields({ $replaceWith: new Map([[argument as string, "$count"]]) });
+  return split(bsonDocumentFromFields({ _id: null, count }), [named]);
 }
 
 function split(group: BsonDocument, following: BsonArray): PartialGroup | undefined {
@@ -56,9 +56,23 @@ function split(group: BsonDocument, following: BsonArray): PartialGroup | undefi
       continue;
     }
     const sum = add("$sum", argument);
-    const count = add("$sum", documentOf({ $cond: [documentOf({ $isNumber: [argument] }), 1, 0] }));
-    result.set(name, documentOf({ $cond: [count, documentOf({ $divide: [sum, count] }), null] }));
+    const count = add(
+      "$sum",
+      bsonDocumentFromFields({ $cond: [bsonDocumentFromFields({ $isNumber: [argument] }), 1, 0] }),
+    );
+    result.set(
+      name,
+      bsonDocumentFromFields({
+        $cond: [count, bsonDocumentFromFields({ $divide: [sum, count] }), null],
+      }),
+    );
   }
-  const combining = [documentOf({ $group: combined }), documentOf({ $replaceWith: result })];
-  return { onShards: documentOf({ $group: partial }), combining: [...combining, ...following] };
+  const combining = [
+    bsonDocumentFromFields({ $group: combined }),
+    bsonDocumentFromFields({ $replaceWith: result }),
+  ];
+  return {
+    onShards: bsonDocumentFromFields({ $group: partial }),
+    combining: [...combining, ...following],
+  };
 }

@@ -7,9 +7,9 @@ import type { Key } from "../../base/key.ts";
 import { areEqual } from "../../bson/compare.ts";
 import {
   missingValueKey,
-  orderedKey,
+  encodeOrderedKey,
   orderedKeyOfRaw,
-  typeClasses,
+  typeSortRanks,
 } from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
@@ -27,7 +27,7 @@ const FIELDS_MAX = 32;
  * anyway.
  */
 const VALUES_MAX = 1_000;
-const collatedClasses: readonly number[] = [typeClasses.string, typeClasses.document];
+const collatedClasses: readonly number[] = [typeSortRanks.string, typeSortRanks.document];
 
 export class ShardKey {
   readonly paths: readonly string[];
@@ -71,7 +71,7 @@ export class ShardKey {
     for (const path of this.paths) {
       const values = allowedValues(filter, path);
       if (values === undefined || values.length * keys.length > VALUES_MAX) return undefined;
-      const parts = values.map(orderedKey);
+      const parts = values.map(encodeOrderedKey);
       const isCollated = (part: Key): boolean => collatedClasses.includes(part.charCodeAt(0));
       if (collation !== undefined && parts.some(isCollated)) return undefined;
       const longer: Key[] = [];

@@ -3,7 +3,7 @@
  * the results.
  */
 import { areEqual } from "../../bson/compare.ts";
-import { documentOf, isDocument } from "../../bson/types.ts";
+import { bsonDocumentFromFields, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { compileProjection } from "../compile-projection.ts";
 import { compileSort } from "../compile-sort.ts";
@@ -37,7 +37,9 @@ export interface SplitFind {
   readonly merge: (parts: readonly Steps<Buffer>[]) => Steps<Buffer>;
 }
 
-const byDistance = documentOf({ distance: documentOf({ $meta: "geoNearDistance" }) });
+const byDistance = bsonDocumentFromFields({
+  distance: bsonDocumentFromFields({ $meta: "geoNearDistance" }),
+});
 
 export function splitFind(find: FullFindRequest, query: QueryContext): SplitFind {
   const { skip = 0, limit, fields } = find;

@@ -7,7 +7,7 @@ import { toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { findElement, readField } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
@@ -95,7 +95,12 @@ function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext):
 }
 
 function stagesOf({ filter, sort, limit, projection }: ShardFindRequest): BsonArray {
-  const all = documentOf({ $match: filter, $sort: sort, $limit: limit, $project: projection });
+  const all = bsonDocumentFromFields({
+    $match: filter,
+    $sort: sort,
+    $limit: limit,
+    $project: projection,
+  });
   return Array.from(all, (stage) => new Map([stage]));
 }
 
@@ -104,9 +109,11 @@ function splitVectorSearch(
   limit: number,
   context: QueryContext,
 ): Omit<Halves, "rest"> {
-  const score = documentOf({ $meta: "vectorSearchScore" });
-  const wrap = documentOf({ $replaceWith: documentOf({ _id: "$_id", score, found: "$$ROOT" }) });
-  const { merge } = splitFind({ sort: documentOf({ score: -1 }), limit }, context);
+  const score = bsonDocumentFromFields({ $meta: "vectorSearchScore" });
+  const wrap = bsonDocumentFromFields({
+    $replaceWith: bsonDocumentFromFields({ _id: "$_id", score, found: "$$ROOT" }),
+  });
+  const { merge } = splitFind({ sort: bsonDocumentFromFields({ score: -1 }), limit }, context);
   return {
     part: { pipeline: [search, wrap] },
     *input(parts) {

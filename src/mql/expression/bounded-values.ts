@@ -3,7 +3,7 @@
  * $lastN.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
@@ -31,7 +31,7 @@ export class TopNByKey<Key> {
   }
 
   get values(): readonly BsonValue[] {
-    countWork(this.#values.length >> 3);
+    countCpuWork(this.#values.length >> 3);
     return this.#values;
   }
 
@@ -68,7 +68,7 @@ export class TopNByKey<Key> {
   #insert(place: number, key: Key, value: BsonValue): void {
     const keys = this.#keys;
     const values = this.#values;
-    countWork(16 + ((keys.length - place) >> 4));
+    countCpuWork(16 + ((keys.length - place) >> 4));
     keys.splice(place, 0, key);
     values.splice(place, 0, value);
     this.#bytes += 2 * measureValueMemory(value);
@@ -101,7 +101,7 @@ export class LastValues {
   }
 
   get values(): readonly BsonValue[] {
-    countWork(this.#ring.length >> 3);
+    countCpuWork(this.#ring.length >> 3);
     return this.#ring.slice(this.#next).concat(this.#ring.slice(0, this.#next));
   }
 

@@ -2,7 +2,7 @@
  * Counts and indexes strings by code point, because JavaScript strings are indexed by UTF-16 code
  * unit.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 
 const surrogate = /[\ud800-\udfff]/;
 
@@ -13,7 +13,7 @@ export function hasNoSurrogates(text: string): boolean {
 
 export function countCodePoints(text: string): number {
   if (hasNoSurrogates(text)) return text.length;
-  countWork(text.length >> 4);
+  countCpuWork(text.length >> 4);
   let count = 0;
   for (let at = 0; at < text.length; count++) {
     at += (text.codePointAt(at) as number) > 0xffff ? 2 : 1;

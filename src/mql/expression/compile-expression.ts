@@ -2,7 +2,7 @@
  * Compiles aggregation expressions. A string that starts with "$" reads a field or variable, a
  * document whose key starts with "$" is an operator, and other scalars are literals.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -39,7 +39,7 @@ export function compileExpression(value: BsonValue, context: QueryContext): Expr
     fields: expression.fields,
     evaluate(document, variables) {
       if (!hasFrames && isInResumableCall()) runOutsideResumableCall(withFrames);
-      countWork(nodes);
+      countCpuWork(nodes);
       interruptIfOverBudget();
       work.begin();
       return expression.evaluate(document, variables);

@@ -3,7 +3,7 @@ import { isInt64 } from "../../base/bigints.ts";
 import { toDecimal, toDouble, toExactBigInt } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
-import { readDecimal, writeDecimal } from "../../bson/decimal.ts";
+import { unpackDecimal128, packDecimal128 } from "../../bson/decimal.ts";
 import {
   Binary,
   BsonDate,
@@ -113,7 +113,7 @@ function numberAs(value: BsonNumber, type: number): BsonNumber {
     return Number(truncateToInteger(value, (whole) => isInt32(Number(whole))));
   if (type === bsonTypes.int64) return truncateToInteger(value, isInt64);
   if (type === bsonTypes.decimal128) {
-    return value instanceof Decimal128 ? value : writeDecimal(toDecimal(value));
+    return value instanceof Decimal128 ? value : packDecimal128(toDecimal(value));
   }
   const double = toDouble(value);
   const isOverflow = value instanceof Decimal128 && !Number.isFinite(double) && isFinite(value);
@@ -122,7 +122,7 @@ function numberAs(value: BsonNumber, type: number): BsonNumber {
 }
 
 function isFinite(value: Decimal128): boolean {
-  return readDecimal(value).kind === "finite";
+  return unpackDecimal128(value).kind === "finite";
 }
 
 /** Truncates a number to an integer. Throws if the result does not fit the target type. */
@@ -141,7 +141,7 @@ function truncateToInteger(value: BsonNumber, fits: (whole: bigint) => boolean):
 
 function truncateDecimal(value: BsonNumber, double: number): bigint {
   if (!(value instanceof Decimal128)) return BigInt(Math.trunc(double));
-  const decimal = readDecimal(value);
+  const decimal = unpackDecimal128(value);
   if (decimal.kind !== "finite") return 0n;
   const whole = decimal.coefficient / 10n ** BigInt(-decimal.exponent);
   return decimal.isNegative ? -whole : whole;

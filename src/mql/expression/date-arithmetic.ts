@@ -12,7 +12,7 @@ import {
   MINUTE_MS,
   modulo,
   SECOND_MS,
-  weekdayOf,
+  weekdayOfEpochDays,
 } from "../../base/calendar.ts";
 import { localTimeToInstant } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
@@ -120,6 +120,6 @@ export function truncateTime(time: number, place: CalendarUnit & { binSize: numb
   if (unit === "day") {
     return localTimeToInstant(zone, (days - modulo(days - reference, binSize)) * DAY_MS);
   }
-  const firstWeek = reference + modulo(startOfWeek - weekdayOf(reference), 7);
+  const firstWeek = reference + modulo(startOfWeek - weekdayOfEpochDays(reference), 7);
   return localTimeToInstant(zone, (days - modulo(days - firstWeek, 7 * binSize)) * DAY_MS);
 }

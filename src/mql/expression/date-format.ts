@@ -9,7 +9,7 @@ import {
   MINUTE_MS,
   modulo,
   SECOND_MS,
-  weekdayOf,
+  weekdayOfEpochDays,
   weekOfYear,
 } from "../../base/calendar.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
@@ -51,10 +51,10 @@ const specifiers: Readonly<Record<string, (moment: Moment) => string>> = {
   m: ({ days }) => padded(epochDaysToDate(days).month, 2),
   M: ({ local }) => padded(Math.floor(modulo(local, HOUR_MS) / MINUTE_MS), 2),
   S: ({ local }) => padded(Math.floor(modulo(local, MINUTE_MS) / SECOND_MS), 2),
-  u: ({ days }) => String(weekdayOf(days) || 7),
+  u: ({ days }) => String(weekdayOfEpochDays(days) || 7),
   U: ({ days }) => padded(weekOfYear(days), 2),
   V: ({ days }) => padded(isoWeekOf(days).week, 2),
-  w: ({ days }) => String(weekdayOf(days) + 1),
+  w: ({ days }) => String(weekdayOfEpochDays(days) + 1),
   Y: ({ days }) => yearText(epochDaysToDate(days).year),
   z: ({ offset }) => {
     const minutes = Math.trunc(Math.abs(offset) / MINUTE_MS);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDecimal, printDecimal } from "../../bson/decimal-text.ts";
-import { decimalToDouble, readDecimal, writeDecimal } from "../../bson/decimal.ts";
+import { decimalToDouble, unpackDecimal128, packDecimal128 } from "../../bson/decimal.ts";
 import type { Decimal, FiniteDecimal } from "../../bson/decimal.ts";
 import {
   arcTangent2,
@@ -17,11 +17,11 @@ import {
 function decimal(text: string): FiniteDecimal {
   const value = parseDecimal(text);
   assert.ok(value);
-  return readDecimal(value) as FiniteDecimal;
+  return unpackDecimal128(value) as FiniteDecimal;
 }
 
 function printed(value: Decimal): string {
-  return printDecimal(writeDecimal(value));
+  return printDecimal(packDecimal128(value));
 }
 
 test("decimal functions are correct in all digits", () => {
@@ -76,7 +76,7 @@ test("decimal functions agree with their double counterparts", () => {
       "1e5",
     ]) {
       const expected = Math[name as keyof typeof decimalFunctions](Number(text));
-      const value = decimalToDouble(writeDecimal(compute(decimal(text))));
+      const value = decimalToDouble(packDecimal128(compute(decimal(text))));
       const isSame = Object.is(value, expected) || Math.abs(value / expected - 1) < 1e-11;
       assert.ok(isSame || value === expected, `${name} of ${text}: ${value}, not ${expected}`);
     }

@@ -5,7 +5,7 @@
  */
 import {
   decimalNaN,
-  decimalOf,
+  decimalFromBigInt,
   padToFullPrecision,
   infiniteDecimal,
 } from "../../bson/decimal-arithmetic.ts";
@@ -36,7 +36,7 @@ function fixed({ isNegative, coefficient, exponent }: FiniteDecimal, places = PL
 
 /** Converts a fixed-point number to a decimal and removes trailing zeros from its fraction. */
 function decimalAt(value: bigint, exponent = -PLACES): Decimal {
-  const decimal = decimalOf(value, exponent);
+  const decimal = decimalFromBigInt(value, exponent);
   if (decimal.kind !== "finite") return decimal;
   let { coefficient, exponent: power } = decimal;
   while (power < 0 && coefficient !== 0n && coefficient % 10n === 0n) {
@@ -301,7 +301,7 @@ function areaFunction(value: FiniteDecimal, sign: 1n | -1n): Decimal {
   const positive = { ...value, isNegative: false };
   let result: bigint;
   if (magnitude(value) > PLACES / 2) {
-    const two = decimalOf(2n) as FiniteDecimal;
+    const two = decimalFromBigInt(2n) as FiniteDecimal;
     result = naturalLog(positive) + naturalLog(two);
   } else {
     const x = fixed(positive);

@@ -3,7 +3,7 @@
  * through nested loops. It can also nest a value in itself repeatedly, which takes little memory
  * until the huge result is encoded.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { isDocumentOrArray } from "../../bson/compare.ts";
 import {
   INTERMEDIATE_VALUE_BYTES_MAX,
@@ -62,7 +62,7 @@ export class ExpressionBudget {
    * iteration.
    */
   countCopies(length: number): void {
-    countWork(length >> 4);
+    countCpuWork(length >> 4);
     this.count(1 + Math.trunc(length / COPIES_PER_ROUND));
   }
 
@@ -76,7 +76,7 @@ export class ExpressionBudget {
    * event loop.
    */
   count(rounds = 1): void {
-    countWork(rounds);
+    countCpuWork(rounds);
     interruptIfOverBudget();
     if (!this.#isCounted) return;
     this.#left -= rounds;
@@ -155,7 +155,7 @@ export class SizeLimitedArray {
 
 function isFlat(value: BsonValue): boolean {
   if (!isDocumentOrArray(value)) return true;
-  countWork((isArray(value) ? value.length : value.size) >> 1);
+  countCpuWork((isArray(value) ? value.length : value.size) >> 1);
   const parts = isArray(value) ? value : [...value.values()];
   for (let at = 0; at < parts.length; at++) {
     if (typeof parts[at] === "object" && isDocumentOrArray(parts[at])) return false;

@@ -2,7 +2,7 @@
  * Reads a dotted path with the semantics of expressions: a path through an array returns an array
  * of the values in its documents. In an encoded document, only the requested value is decoded.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { ElementCursor, findElement, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
@@ -46,7 +46,7 @@ export class FieldReader {
     const elements = new ElementCursor(document, found.at);
     let length = 0;
     while (elements.next()) length++;
-    countWork(length);
+    countCpuWork(length);
     return length;
   }
 
@@ -82,7 +82,7 @@ export class FieldReader {
     const values: BsonValue[] = [];
     const elements = new ElementCursor(bytes, at);
     while (elements.next()) {
-      countWork(2);
+      countCpuWork(2);
       if (elements.type !== bsonTypes.document) continue;
       const value = this.#inBytes(bytes, elements.at, depth);
       if (value !== undefined) values.push(value);
@@ -94,7 +94,7 @@ export class FieldReader {
   *#inLarge(bytes: Buffer, at: number, depth: number): Pausable<MaybeValue> {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
     // Count the skipped bytes as work, because findElement() may have scanned many small fields.
-    countWork(((found?.at ?? bytes.length) - at) >> 6);
+    countCpuWork(((found?.at ?? bytes.length) - at) >> 6);
     if (found === undefined || !isLargeRaw(found)) return this.#inBytes(bytes, at, depth);
     if (depth === this.#names.length - 1) return yield* readInSteps(found);
     if (found.type === bsonTypes.document) return yield* this.#inLarge(bytes, found.at, depth + 1);

@@ -1,5 +1,5 @@
 /** Merges documents for the $mergeObjects operator and accumulator. */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -17,6 +17,6 @@ export function mergeInto(result: Map<string, BsonValue>, value: MaybeValue): vo
     const text = "$mergeObjects requires object inputs, but input";
     throw mqlError(40400, `${text} ${showValue(value)} is of type ${typeNameOfValue(value)}`);
   }
-  countWork(2 * value.size);
+  countCpuWork(2 * value.size);
   for (const [name, field] of value) result.set(name, field);
 }

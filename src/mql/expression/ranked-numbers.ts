@@ -4,7 +4,7 @@
  * the event loop.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 
 /** The length of a run. Sorting one run takes about a millisecond. */
 const RUN_NUMBERS = 8192;
@@ -23,7 +23,7 @@ export class RankedNumbers {
   add(number: number): void {
     this.#sortedOpen = undefined;
     if (this.#open.push(number) < RUN_NUMBERS) return;
-    countWork(2 * RUN_NUMBERS);
+    countCpuWork(2 * RUN_NUMBERS);
     this.#runs.push(new Float64Array(this.#open).sort());
     this.#open = [];
   }
@@ -33,7 +33,7 @@ export class RankedNumbers {
    * `count`.
    */
   at(rank: number): number {
-    countWork(64 * this.#runs.length + (this.#sortedOpen === undefined ? this.#open.length : 0));
+    countCpuWork(64 * this.#runs.length + (this.#sortedOpen === undefined ? this.#open.length : 0));
     this.#sortedOpen ??= new Float64Array(this.#open).sort();
     if (this.#runs.length === 0) return this.#sortedOpen[rank] as number;
     return numberAt([...this.#runs, this.#sortedOpen], rank);

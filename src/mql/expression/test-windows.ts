@@ -4,7 +4,7 @@ import { must } from "../../base/assert.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import { skipYieldPoints } from "../steps.ts";
 import { formatOutcome } from "./test-cases.ts";
 import { compileWindowFunction } from "./window-functions.ts";
@@ -28,7 +28,7 @@ export function evaluateWindowCase({ spec, points, window }: WindowCase): string
     const pairs = parseExtendedJson(points) as BsonValue[][];
     const sortValues = pairs.map(([x]) => x);
     const [before, behind] = window ?? [Infinity, Infinity];
-    const documents = pairs.map(([x = null, y = null]) => documentOf({ x, y }));
+    const documents = pairs.map(([x = null, y = null]) => bsonDocumentFromFields({ x, y }));
     const results = found.evaluate({
       count: documents.length,
       inputAt: (index, input = 0) => found.inputs[input]?.evaluate(must(documents[index])),

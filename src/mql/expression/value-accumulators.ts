@@ -2,7 +2,7 @@
  * Accumulators that reduce many values to one. Groups, windows and expression operators all use
  * them.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { divide, toDouble } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
 import { toBsonDouble, isDocument, isNumeric } from "../../bson/types.ts";
@@ -219,7 +219,7 @@ class PushAccumulator implements ValueAccumulator {
   }
 
   result(): MaybeValue {
-    countWork(this.#values.length >> 3);
+    countCpuWork(this.#values.length >> 3);
     return this.#values.slice();
   }
 }
@@ -252,7 +252,7 @@ class ValueSet implements ValueAccumulator {
   }
 
   result(): MaybeValue {
-    countWork(this.#values.size);
+    countCpuWork(this.#values.size);
     return this.#values.values();
   }
 }
@@ -328,7 +328,7 @@ class FirstN implements ValueAccumulator {
   }
 
   result(): MaybeValue {
-    countWork(this.#values.length >> 3);
+    countCpuWork(this.#values.length >> 3);
     return this.#values.slice();
   }
 }

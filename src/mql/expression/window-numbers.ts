@@ -1,6 +1,6 @@
 /** Implements the window functions $derivative, $integral, $covariancePop and $covarianceSamp. */
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../base/calendar.ts";
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { add, divide, multiply, subtract, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, toBsonDouble, isArray, isNumeric, typeNameOfValue } from "../../bson/types.ts";
@@ -155,7 +155,7 @@ function* slide(
     while (end < last || start < first) {
       if (end < last) content.add(end++);
       else content.remove(start++);
-      countWork(ENTRY_WORK);
+      countCpuWork(ENTRY_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
     }
     yield result();

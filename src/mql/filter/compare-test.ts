@@ -3,11 +3,11 @@
  * three exceptions: null is equal to missing, everything is above MinKey, and everything is below
  * MaxKey. NaN is equal to itself, and neither above nor below another number.
  */
-import { compareRaw } from "../../bson/compare-raw.ts";
+import { compareRawToValue } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
 import type { StringComparator } from "../../bson/compare.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";
-import { typeClassOf, typeClasses } from "../../bson/ordered-key.ts";
+import { typeSortRankOf, typeSortRanks } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt, readValue } from "../../bson/read.ts";
 import {
   BsonDate,
@@ -212,13 +212,13 @@ function objectIdTest(operator: CompareOperator, { hex }: ObjectId): ValueTest {
  */
 function otherTest({ operator, value, compareText }: Comparison): ValueTest {
   const accepts = accepting[operator];
-  const wanted = typeClassOf(bsonTypeOf(value));
+  const wanted = typeSortRankOf(bsonTypeOf(value));
   return (bytes, type, at) => {
-    if (type === MISSING_TYPE || typeClassOf(type) !== wanted) return false;
+    if (type === MISSING_TYPE || typeSortRankOf(type) !== wanted) return false;
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
-    if (isLargeRaw(raw)) return accepts(compareRaw(raw, value, compareText));
+    if (isLargeRaw(raw)) return accepts(compareRawToValue(raw, value, compareText));
     const found = readValue(raw);
-    if (wanted === typeClasses.number && isNaNNumber(found)) return false;
+    if (wanted === typeSortRanks.number && isNaNNumber(found)) return false;
     return accepts(compareValues(found, value, compareText));
   };
 }

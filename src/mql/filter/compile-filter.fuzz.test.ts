@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { toDouble } from "../../bson/arithmetic.ts";
 import { areEqual, compareValues } from "../../bson/compare.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
-import { typeClassOf } from "../../bson/ordered-key.ts";
+import { typeSortRankOf } from "../../bson/ordered-key.ts";
 import {
   toBsonDouble,
   isArray,
@@ -54,7 +54,7 @@ function isOrdered(value: Value, wanted: BsonValue, holds: (order: number) => bo
       : holds(compareValues(value, wanted));
   }
   if (value === undefined) return wanted === null && holds(0);
-  if (typeClassOf(bsonTypeOf(value)) !== typeClassOf(bsonTypeOf(wanted))) return false;
+  if (typeSortRankOf(bsonTypeOf(value)) !== typeSortRankOf(bsonTypeOf(wanted))) return false;
   const isNaN = [value, wanted].filter(Number.isNaN).length;
   return isNaN === 1 ? false : holds(compareValues(value, wanted));
 }

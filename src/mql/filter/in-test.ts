@@ -3,9 +3,9 @@
  * against three.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
-import { countWorkForBytes, countWork } from "../../base/work-meter.ts";
+import { countCpuWorkForBytes, countCpuWork } from "../../base/work-meter.ts";
 import { isDocumentOrArray, stringOrSymbolText } from "../../bson/compare.ts";
-import { orderedKey, orderedKeyOfRaw } from "../../bson/ordered-key.ts";
+import { encodeOrderedKey, orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt } from "../../bson/read.ts";
 import { bsonTypes, isNumeric, ObjectId, bsonTypeOf } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
@@ -20,7 +20,7 @@ import { toExactDouble } from "./compare-test.ts";
 import { rawValueComparator, isStringType, MISSING_TYPE, textAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
-/** The CPU cost, in `workMeter` units, of adding a value to a large set. */
+/** The CPU cost, in `cpuWorkMeter` units, of adding a value to a large set. */
 const VALUE_WORK = 4;
 
 /**
@@ -70,8 +70,8 @@ function* setOf<T>(
   for (let at = 0; at < values.length; at++) {
     const key = keyOf(values[at] as BsonValue);
     if (key !== undefined) keys.add(key);
-    if (typeof key === "string") countWorkForBytes(key.length);
-    countWork(VALUE_WORK);
+    if (typeof key === "string") countCpuWorkForBytes(key.length);
+    countCpuWork(VALUE_WORK);
     if (shouldYieldToEventLoop()) yield undefined;
   }
   return keys;
@@ -147,10 +147,10 @@ function* othersTest(
   let hasAllKeys = collation === undefined;
   const keys = yield* setOf(values, (value) => {
     if (value === null || isText(value) || value instanceof ObjectId) return undefined;
-    if (!isDocumentOrArray(value)) return orderedKey(value);
+    if (!isDocumentOrArray(value)) return encodeOrderedKey(value);
     hasNested = true;
     hasAllKeys &&= !isLargeValue(value);
-    return hasAllKeys ? orderedKey(value) : undefined;
+    return hasAllKeys ? encodeOrderedKey(value) : undefined;
   });
   if (keys.size === 0 && !hasNested) return () => false;
   return (bytes, type, at) => {

@@ -6,7 +6,7 @@
  * allocating an object per value would cost more than most tests. A missing value has type 0, which
  * BSON does not use.
  */
-import { compareRaw } from "../../bson/compare-raw.ts";
+import { compareRawToValue } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
 import type { StringComparator } from "../../bson/compare.ts";
 import { endOfValue, int32At, readValue } from "../../bson/read.ts";
@@ -39,7 +39,7 @@ export function rawValueComparator(
   raw: RawValue,
   compareText?: StringComparator,
 ): (other: BsonValue) => number {
-  if (isLargeRaw(raw)) return (other) => compareRaw(raw, other, compareText);
+  if (isLargeRaw(raw)) return (other) => compareRawToValue(raw, other, compareText);
   const value = readValue(raw);
   return (other) => compareValues(value, other, compareText);
 }

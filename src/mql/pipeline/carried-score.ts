@@ -4,7 +4,7 @@
  * stage, it is rewritten to keep the value in a temporary field.
  */
 import { areEqual } from "../../bson/compare.ts";
-import { documentOf, isArray, isDocument } from "../../bson/types.ts";
+import { bsonDocumentFromFields, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { metadataNames } from "./metadata.ts";
 import { parseStages } from "./parse-stages.ts";
@@ -29,7 +29,9 @@ function withCarried(specs: Specs, meta: string): Specs {
     return name === "$facet" || (meta === "vectorSearchScore" && bufferingStages.includes(name));
   });
   if (!isNeeded) return specs;
-  const added = documentOf({ $set: new Map([[fieldOf(meta), documentOf({ $meta: meta })]]) });
+  const added = bsonDocumentFromFields({
+    $set: new Map([[fieldOf(meta), bsonDocumentFromFields({ $meta: meta })]]),
+  });
   return [...specs.slice(0, 1), ...parseStages([added], undefined), ...carrying(rest, meta)];
 }
 
@@ -41,7 +43,7 @@ function carrying(specs: Specs, meta: string): Specs {
   const between = untilLastUse(specs, meta);
   return [
     ...between.map((spec) => ({ ...spec, argument: readingField(spec, meta) })),
-    ...parseStages([documentOf({ $unset: fieldOf(meta) })], undefined),
+    ...parseStages([bsonDocumentFromFields({ $unset: fieldOf(meta) })], undefined),
     ...specs.slice(between.length),
   ];
 }

@@ -2,7 +2,7 @@
  * Parses the dotted paths in stage arguments, and reads and sets values at those paths. They do not
  * traverse arrays, unlike the paths of expressions, $project and $addFields.
  */
-import { countWorkForBytes } from "../../base/work-meter.ts";
+import { countCpuWorkForBytes } from "../../base/work-meter.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { ElementCursor } from "../../bson/read.ts";
 import { bsonTypes, isDocument } from "../../bson/types.ts";
@@ -108,7 +108,7 @@ export function withDocumentsAt(
   let arrayBytes = 5;
   for (const [at, { length }] of values.entries()) arrayBytes += 2 + String(at).length + length;
   const result = Buffer.allocUnsafe(document.length - (to - from) + 2 + key.length + arrayBytes);
-  countWorkForBytes(result.length);
+  countCpuWorkForBytes(result.length);
   document.copy(result, 0, 0, from);
   result.writeInt32LE(result.length, 0);
   result[from] = bsonTypes.array;

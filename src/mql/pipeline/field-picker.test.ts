@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
-import { checkDocument, readDocument } from "../../bson/read.ts";
+import { validateBsonDocument, readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { createFieldPicker } from "./field-picker.ts";
 
@@ -14,7 +14,7 @@ test("createFieldPicker() copies fields in the order of the document", () => {
   ] as const;
   for (const [names, expected] of cases) {
     const picked = createFieldPicker(names)(bytes);
-    assert.equal(checkDocument(picked), picked.length);
+    assert.equal(validateBsonDocument(picked), picked.length);
     assert.equal(printExtendedValue(readDocument(picked)), expected);
   }
 });

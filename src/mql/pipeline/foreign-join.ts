@@ -4,7 +4,7 @@
  * per batch.
  */
 import { pushToMapList } from "../../base/maps.ts";
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
 import { bsonTypes, isArray } from "../../bson/types.ts";
@@ -35,11 +35,11 @@ import { shouldYieldAfterDocument } from "./stage.ts";
  * the event loop.
  */
 const VALUES_MAX = 16_384;
-/** The CPU cost, in `workMeter` units, of building a value's key and later its index range. */
+/** The CPU cost, in `cpuWorkMeter` units, of building a value's key and later its index range. */
 const VALUE_WORK = 32;
-/** The CPU cost, in `workMeter` units, of building a key and looking it up. */
+/** The CPU cost, in `cpuWorkMeter` units, of building a key and looking it up. */
 const KEY_WORK = 8;
-/** The CPU cost, in `workMeter` units, of calling a filter. */
+/** The CPU cost, in `cpuWorkMeter` units, of calling a filter. */
 const TEST_WORK = 4;
 
 /** Returns the foreign documents that match a filter. */
@@ -128,7 +128,7 @@ function* keysOf(values: readonly BsonValue[], { collation }: QueryContext): Pau
   const keys: string[] = [];
   for (const value of values) {
     keys.push(groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation)));
-    countWork(KEY_WORK);
+    countCpuWork(KEY_WORK);
     if (shouldYieldToEventLoop()) yield undefined;
   }
   return keys;
@@ -184,7 +184,7 @@ class JoinValueIndex {
    */
   add(own: readonly BsonValue[], at: number, keys?: readonly string[]): void {
     const { context } = this.#rule;
-    countWork(VALUE_WORK * (1 + own.length));
+    countCpuWork(VALUE_WORK * (1 + own.length));
     if (own.every((each) => each === null)) {
       if (this.#withNull.push(at) > 1) return;
       this.#nullFilter = compileFilterNode(buildJoinFilter(this.#path, []), context);
@@ -216,7 +216,7 @@ class JoinValueIndex {
     for (const value of this.#byKey.size === 0 ? [] : yield* joinValuesInSteps(found, foreign)) {
       const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
       for (const at of this.#byKey.get(key) ?? noIndexes) equal.add(at);
-      countWork(KEY_WORK);
+      countCpuWork(KEY_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
     }
     if (this.#tests.length === 0) return this.#withNulls(found, [...equal]);
@@ -225,7 +225,7 @@ class JoinValueIndex {
       const result = tryWithoutYielding(filter.matches, bytes);
       if (result === unfinished ? yield* computeInSlices(filter.matches, bytes) : result)
         equal.add(at);
-      countWork(TEST_WORK);
+      countCpuWork(TEST_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
     }
     return this.#withNulls(bytes, [...equal]);
@@ -247,7 +247,7 @@ class JoinValueIndex {
   #withNulls(found: MqlDocument, equal: readonly number[]): readonly number[] {
     const isNull = this.#nullFilter?.matches(toEncoded(found)) === true;
     const places = isNull ? equal.concat(this.#withNull) : equal;
-    countWork(places.length);
+    countCpuWork(places.length);
     return places;
   }
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toDouble } from "../../bson/arithmetic.ts";
-import { decimalOf } from "../../bson/decimal-arithmetic.ts";
-import { writeDecimal } from "../../bson/decimal.ts";
+import { decimalFromBigInt } from "../../bson/decimal-arithmetic.ts";
+import { packDecimal128 } from "../../bson/decimal.ts";
 import { Decimal128 } from "../../bson/types.ts";
 import { granularityNamed } from "./granularity.ts";
 
@@ -30,7 +30,7 @@ test("granularities round to the next number above and below", () => {
 test("granularityNamed() accepts only known series, and preserves the decimal type", () => {
   for (const name of ["R6", "r5", "constructor", ""])
     assert.equal(granularityNamed(name), undefined);
-  const rounded = granularityNamed("R5")?.up(writeDecimal(decimalOf(7n)));
+  const rounded = granularityNamed("R5")?.up(packDecimal128(decimalFromBigInt(7n)));
   assert.ok(rounded instanceof Decimal128);
   assert.equal(toDouble(rounded), 10);
 });

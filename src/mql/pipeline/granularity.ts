@@ -1,7 +1,7 @@
 /** Series of preferred numbers, to which $bucketAuto rounds the boundaries of its buckets. */
 import { toDecimal, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { writeDecimal } from "../../bson/decimal.ts";
+import { packDecimal128 } from "../../bson/decimal.ts";
 import { Decimal128, toBsonDouble } from "../../bson/types.ts";
 
 /** The numbers of each series within one decade. Other decades use the same digits. */
@@ -80,7 +80,7 @@ function rounding(round: (value: number) => number): (value: BsonNumber) => Bson
     const double = toDouble(value);
     if (double === 0 || !Number.isFinite(double)) return value;
     const rounded = round(double);
-    return value instanceof Decimal128 ? writeDecimal(toDecimal(rounded)) : toBsonDouble(rounded);
+    return value instanceof Decimal128 ? packDecimal128(toDecimal(rounded)) : toBsonDouble(rounded);
   };
 }
 

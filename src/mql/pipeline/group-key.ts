@@ -1,10 +1,10 @@
 /** Keys that are the same for all values that are equal, under the collation if there is one. */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import {
   orderedKeyOfField,
   missingValueKey,
   orderedKeyOfContainer,
-  orderedKey,
+  encodeOrderedKey,
 } from "../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -27,7 +27,7 @@ const PART_WORK = 6;
  */
 export function groupKey(value: BsonValue | undefined, collation?: Collation): string {
   if (value === undefined) return missingValueKey;
-  return orderedKey(collation === undefined ? value : folded(value, collation));
+  return encodeOrderedKey(collation === undefined ? value : folded(value, collation));
 }
 
 /**
@@ -53,7 +53,7 @@ export function interruptibleGroupKey(value: BsonValue, collation?: Collation): 
 
 export function* groupKeyInSteps(value: BsonValue, collation?: Collation): Pausable<string> {
   if (typeof value === "string" && collation?.foldInSteps !== undefined) {
-    return orderedKey(yield* collation.foldInSteps(value));
+    return encodeOrderedKey(yield* collation.foldInSteps(value));
   }
   if (!isLargeValue(value)) return groupKey(value, collation);
   const joined: string[] = [];
@@ -62,7 +62,7 @@ export function* groupKeyInSteps(value: BsonValue, collation?: Collation): Pausa
     const key = groupKeyIfSmall(each, collation) ?? (yield* groupKeyInSteps(each, collation));
     parts.push(typeof name === "string" ? orderedKeyOfField(name, key) : key);
     if (parts.length === JOINED_PARTS) joined.push(parts.splice(0).join(""));
-    countWork(PART_WORK + (key.length >> 6));
+    countCpuWork(PART_WORK + (key.length >> 6));
     if (shouldYieldToEventLoop()) yield undefined;
   }
   return orderedKeyOfContainer(value, joined.concat(parts));

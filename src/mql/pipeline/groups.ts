@@ -6,7 +6,7 @@
  * The sort is stable and ordered by group key. At the end, each group therefore receives its values
  * in their original order, and no partial results have to be merged.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
 import type { MaybeValue } from "../expression/scope.ts";
@@ -203,7 +203,7 @@ class Groups {
       }
     }
     this.#held.add(bytesIn(group.values) - before);
-    countWork(VALUE_WORK);
+    countCpuWork(VALUE_WORK);
     if (shouldYieldToEventLoop()) yield undefined;
   }
 
@@ -254,7 +254,7 @@ class Groups {
     for (const value of record.get("values") as BsonArray) {
       if (accumulator.addInSteps && isSlowToCompare(value)) yield* accumulator.addInSteps(value);
       else accumulator.add(value);
-      countWork(VALUE_WORK);
+      countCpuWork(VALUE_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
     }
     return accumulator.heldBytes - before;

@@ -11,7 +11,7 @@
  * order of the specification.
  */
 import { getOrCreate } from "../../base/maps.ts";
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { ElementCursor, readValue } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -135,7 +135,7 @@ class Application {
   toDocument(node: ProjectionNode, document: BsonDocument): BsonDocument {
     const result = new Map<string, BsonValue>();
     const keepsOthers = this.#kind !== "inclusion";
-    countWork(4 + 2 * document.size);
+    countCpuWork(4 + 2 * document.size);
     for (const [name, value] of document) {
       const child = node.children.get(name);
       if (child !== undefined) {

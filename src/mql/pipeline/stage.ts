@@ -1,5 +1,5 @@
 /** The interface of pipeline stages, and the helpers that they share. */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { Variables } from "../expression/expression.ts";
@@ -57,7 +57,7 @@ export const DOCUMENTS_PER_SLICE = 256;
  * too.
  */
 export function shouldYieldAfterDocument(document: MqlDocument): boolean {
-  countWork(
+  countCpuWork(
     WORK_UNITS_PER_SLICE / DOCUMENTS_PER_SLICE + (isDecoded(document) ? 0 : document.length >> 5),
   );
   return shouldYieldToEventLoop();

@@ -1,5 +1,5 @@
 /** Evaluates an accumulator over the consecutive windows of a $setWindowFields partition. */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { CompiledAccumulator } from "../expression/accumulator.ts";
 import { addNowOrInSteps } from "../expression/value-accumulators.ts";
@@ -21,7 +21,7 @@ export interface WindowAccumulator {
  * more accurately.
  */
 const LONG_WINDOW = 64;
-/** The CPU cost, in `workMeter` units, of adding a value to a window or removing it. */
+/** The CPU cost, in `cpuWorkMeter` units, of adding a value to a window or removing it. */
 const VALUE_WORK = 4;
 
 export function* accumulateWindows(
@@ -54,7 +54,7 @@ export function* accumulateWindows(
       for (; to < end; to++) {
         const steps = accumulator.isFull ? undefined : addNowOrInSteps(accumulator, inputAt(to));
         if (steps !== undefined) yield* steps;
-        countWork(VALUE_WORK);
+        countCpuWork(VALUE_WORK);
         if (shouldYieldToEventLoop()) yield undefined;
       }
       result = accumulator.result() ?? null;
@@ -101,7 +101,7 @@ class MovingWindow {
         content.remove(this.#inputAt(this.#start), this.#start++);
         this.#removed++;
       }
-      countWork(VALUE_WORK);
+      countCpuWork(VALUE_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
     }
     return content.result();

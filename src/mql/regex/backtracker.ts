@@ -13,7 +13,7 @@
  *
  * Methods that return the next instruction, or FAILED, leave the subject position in #position.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import type { Pausable } from "../steps.ts";
 import { ASCII_END, caseVariantsOf } from "./char-set.ts";
 import { Op } from "./program.ts";
@@ -138,7 +138,7 @@ export class Backtracker {
       for (let count = 1; at < end && run?.has(subject.pointAt(at)) === true; count++) {
         at += subject.width;
         if (count % SCAN_BYTES > 0) continue;
-        countWork(SCAN_BYTES / BYTES_PER_STEP);
+        countCpuWork(SCAN_BYTES / BYTES_PER_STEP);
         yield undefined;
       }
       if (at >= end) break;

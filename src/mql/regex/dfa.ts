@@ -4,7 +4,7 @@
  * previous character. States are created when they are first reached, and all are discarded when
  * there are too many.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import type { Pausable } from "../steps.ts";
 import { ASCII_END, LINE_FEED } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
@@ -91,7 +91,7 @@ export class Dfa {
     let state = START;
     for (let at = start; ;) {
       state = this.#scan(subject, state, { from: at, end: Math.min(at + SLICE_BYTES, end) });
-      countWork((this.#reached - at) / BYTES_PER_WORK);
+      countCpuWork((this.#reached - at) / BYTES_PER_WORK);
       at = this.#reached;
       if (at >= end || state < START) break;
       // Keep the state object instead of its number across the yield, because other searches may

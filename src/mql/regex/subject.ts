@@ -2,7 +2,7 @@
  * The subject of a regex search: UTF-8 text in a range of a buffer. Each invalid byte counts as one
  * character.
  */
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { mqlError } from "../mql-error.ts";
 import { ASCII_END, LINE_FEED } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
@@ -63,7 +63,7 @@ export class RegexSubject {
 
   /** Counts the steps since the last call as work, and begins a new slice. */
   endSlice(): undefined {
-    countWork((this.steps - this.sliceEnd + SLICE_STEPS) / STEPS_PER_WORK);
+    countCpuWork((this.steps - this.sliceEnd + SLICE_STEPS) / STEPS_PER_WORK);
     this.sliceEnd = this.steps + SLICE_STEPS;
   }
 

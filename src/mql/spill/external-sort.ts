@@ -5,7 +5,7 @@
  * one run is never encoded.
  */
 import { Heap } from "../../base/heap.ts";
-import { countWork } from "../../base/work-meter.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
@@ -31,7 +31,7 @@ const RUN_ENTRIES = 4_096;
 const RUN_BYTES_MAX = 4 * 1024 * 1024;
 /** The memory overhead of an entry, excluding its key and its document. */
 const ENTRY_BYTES = 48;
-/** The CPU cost, in `workMeter` units, of the comparisons for one entry of a run. */
+/** The CPU cost, in `cpuWorkMeter` units, of the comparisons for one entry of a run. */
 const ENTRY_WORK = 12;
 
 export interface SortEntry<K> {
@@ -95,7 +95,7 @@ export class ExternalSort<K> {
       const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
       const large = this.#order.encodeLarge?.(key);
       writer.add(large ? yield* large : this.#order.encode(key), bytes);
-      countWork(ENTRY_WORK);
+      countCpuWork(ENTRY_WORK);
     }
     this.#runs.push(writer.finish());
     if (shouldYieldToEventLoop()) yield undefined;

@@ -6,7 +6,7 @@
  *   record   length of the key u32, key, document in BSON
  */
 import { isCronosError } from "../../base/errors.ts";
-import { countWorkForBytes } from "../../base/work-meter.ts";
+import { countCpuWorkForBytes } from "../../base/work-meter.ts";
 import { int32At } from "../../bson/read.ts";
 import { memoryLimitError, spillSettingsOf, stageBytesMax } from "../pipeline/stage-memory.ts";
 import type { SharedMemoryBudget, SpillFile } from "../query-context.ts";
@@ -42,7 +42,7 @@ export class RunStore {
   }
 
   put(block: Buffer): Block {
-    countWorkForBytes(block.length);
+    countCpuWorkForBytes(block.length);
     const spilled = this.#spilled(block);
     if (spilled !== undefined) return spilled;
     this.#hold(block.length);
@@ -92,7 +92,7 @@ export class RunStore {
 
   /** Returns the bytes of a block and releases its memory. Each block may be taken only once. */
   take(block: Block): Buffer {
-    countWorkForBytes(block.length);
+    countCpuWorkForBytes(block.length);
     if (!Buffer.isBuffer(block)) {
       return (this.#file as SpillFile).read(block.position, block.length);
     }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonValues } from "../../../test/support/bson-values.ts";
-import { checkDocument, ElementCursor, readDocument } from "../../bson/read.ts";
+import { validateBsonDocument, ElementCursor, readDocument } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -92,7 +92,7 @@ test("updates change only the named fields, and their description reports every 
       assert.ok(bytes.equals(copy));
       if (changed === undefined) return;
       changes++;
-      assert.equal(checkDocument(changed.document), changed.document.length);
+      assert.equal(validateBsonDocument(changed.document), changed.document.length);
       assert.ok(changed.description !== undefined);
       const after = [...readDocument(changed.document)];
       assert.deepEqual([...described(before, changed.description)], after);

@@ -7,7 +7,7 @@
  */
 import type { FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
-import { invalidField, describeValidNames } from "../../base/invalid-argument.ts";
+import { invalidFieldError, describeValidNames } from "../../base/invalid-argument.ts";
 import { countWithNoun } from "../../engine/operations/audit-texts.ts";
 import { coerceQuery } from "./coerce-query.ts";
 import { isNamespacedRoute, namespaceParameter } from "./route.ts";
@@ -64,7 +64,7 @@ function checkEncoding(url: string): void {
   try {
     decodeURIComponent(text);
   } catch {
-    throw invalidField("query", text, "percent-encoded UTF-8");
+    throw invalidFieldError("query", text, "percent-encoded UTF-8");
   }
 }
 
@@ -82,7 +82,7 @@ function checkOf<T>(
     if (validate(value)) return value as T;
     // The last error is the outermost one: ajv lists the errors of anyOf alternatives before it.
     const fault: AjvError | undefined = validate.errors?.at(-1);
-    if (fault === undefined) throw invalidField(place, value, "another value");
+    if (fault === undefined) throw invalidFieldError(place, value, "another value");
     throw toInvalidArgument(fault, place, others);
   };
 }
@@ -93,14 +93,14 @@ function toInvalidArgument(fault: AjvError, outer: string, others: readonly stri
   const { missingProperty, additionalProperty } = fault.params;
   if (typeof missingProperty === "string") {
     const field = [...place, missingProperty].join(".");
-    return invalidField(field, undefined, "a value, it is required");
+    return invalidFieldError(field, undefined, "a value, it is required");
   }
   if (typeof additionalProperty === "string") {
     const field = [...place, additionalProperty].join(".");
     const known = [...Object.keys(schemaOf(fault).properties ?? {}), ...others];
-    return invalidField(field, undefined, describeValidNames(additionalProperty, known));
+    return invalidFieldError(field, undefined, describeValidNames(additionalProperty, known));
   }
-  return invalidField(place.join("."), fault.data, expectation(fault));
+  return invalidFieldError(place.join("."), fault.data, expectation(fault));
 }
 
 const limits: Readonly<Record<string, (limit: number) => string>> = {

@@ -7,7 +7,7 @@
  * Times in requests are Unix ms or RFC 3339 text; times in responses are Unix ms.
  */
 import { Buffer, isUtf8 } from "node:buffer";
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import type {
   DeadLetter,
   EventInput,
@@ -200,7 +200,7 @@ export const eventListSchema = array(StoredEventBody);
 export function toUnixMs(value: number | string, field: string): number {
   const ms = typeof value === "number" ? value : Date.parse(value);
   if (Number.isSafeInteger(ms)) return ms;
-  throw invalidField(field, value, timeExpected);
+  throw invalidFieldError(field, value, timeExpected);
 }
 
 /** Converts each defined time to Unix ms. `place` prefixes the field names in error messages. */
@@ -230,7 +230,7 @@ export function parseDueTime(
 ): number | undefined {
   if (at === undefined) return delayMs === undefined ? undefined : now + delayMs;
   if (delayMs === undefined) return toUnixMs(at, `${field}.at`);
-  throw invalidField(`${field}.delayMs`, delayMs, "at or delayMs, not both");
+  throw invalidFieldError(`${field}.delayMs`, delayMs, "at or delayMs, not both");
 }
 
 /** Converts a validated body to an event for the engine. `delayMs` counts from `now`. */
@@ -264,10 +264,10 @@ export function payloadOf(body: PayloadFields, field: string): Uint8Array | stri
   if (base64 === undefined) {
     if (typeof value === "string") return value;
     if (value !== undefined) return stringifyJsonPayload(value, `${field}.payload`);
-    throw invalidField(`${field}.payload`, undefined, "payload or payloadBase64");
+    throw invalidFieldError(`${field}.payload`, undefined, "payload or payloadBase64");
   }
   if (value !== undefined) {
-    throw invalidField(`${field}.payloadBase64`, base64, "payload or payloadBase64, not both");
+    throw invalidFieldError(`${field}.payloadBase64`, base64, "payload or payloadBase64, not both");
   }
   return decodeBase64Field(base64, `${field}.payloadBase64`);
 }
@@ -280,7 +280,7 @@ export function decodeBase64Field(base64: string, field: string): Buffer {
   const digits = base64.replace(/=+$/, "").length;
   const isWhole = digits % 4 !== 1 && Math.floor((digits * 3) / 4) === bytes.length;
   if (isWhole && /^[\w+/-]*={0,2}$/.test(base64)) return bytes;
-  throw invalidField(field, base64, "base64");
+  throw invalidFieldError(field, base64, "base64");
 }
 
 function payloadFieldsOf(payload: Uint8Array): PayloadFields<string> {

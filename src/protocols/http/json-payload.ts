@@ -2,7 +2,7 @@
  * Converts payloads given as JSON values to the compact JSON text that is stored. Integers beyond
  * 2^53 are rejected, because parsing may have rounded them.
  */
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 
 /** The maximum nesting depth of a payload. Deeper values could overflow the stack. */
 const levelsMax = 500;
@@ -29,9 +29,10 @@ export function checkNoRoundedNumbers(value: unknown, field: string): void {
 function checkExact(value: unknown, field: string, levels: number): void {
   if (typeof value === "number") {
     const isExact = Number.isSafeInteger(value) || (Number.isFinite(value) && value % 1 !== 0);
-    if (!isExact) throw invalidField(field, value, "integers below 2^53, or the payload as text");
+    if (!isExact)
+      throw invalidFieldError(field, value, "integers below 2^53, or the payload as text");
   }
   if (typeof value !== "object" || value === null) return;
-  if (levels === 0) throw invalidField(field, undefined, `at most ${levelsMax} levels`);
+  if (levels === 0) throw invalidFieldError(field, undefined, `at most ${levelsMax} levels`);
   for (const inner of Object.values(value)) checkExact(inner, field, levels - 1);
 }

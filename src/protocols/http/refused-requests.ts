@@ -6,7 +6,7 @@ import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyError, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import { toHttpError, errorWithStatus } from "./http-errors.ts";
 import type { Route } from "./route.ts";
 import { isStreamingBody } from "./streamed-body.ts";
@@ -64,7 +64,7 @@ export function notFoundHandler(
 export function malformedUrlError({ code }: FastifyError, url: string): CronosError {
   const expected =
     code === "FST_ERR_BAD_URL" ? "percent-encoded UTF-8" : "names of at most 255 characters";
-  return invalidField("path", url, expected);
+  return invalidFieldError("path", url, expected);
 }
 
 const unreadable: Readonly<Record<string, readonly [status: number, message: string]>> = {

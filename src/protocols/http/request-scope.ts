@@ -3,7 +3,7 @@
  * permissions before a route's handler receives it.
  */
 import type { FastifyRequest } from "fastify";
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import { adminAccessRequest } from "../../engine/auth/admin-request.ts";
 import { statisticsAccessRequest } from "../../engine/auth/statistics-request.ts";
 import {
@@ -74,7 +74,7 @@ function namespaceBackend(request: FastifyRequest, backend: HttpBackend): HttpBa
     return withPermissions(backend, account, home);
   request.query = query;
   if (typeof namespace !== "string" || backend.eventsOf === undefined) {
-    throw invalidField(`query.${namespaceParameter}`, namespace, "the name of a namespace");
+    throw invalidFieldError(`query.${namespaceParameter}`, namespace, "the name of a namespace");
   }
   const events = backend.eventsOf(namespace);
   return withPermissions({ ...backend, events, encoded: events }, account, namespace);

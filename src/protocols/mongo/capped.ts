@@ -1,5 +1,5 @@
 /** Parses the options of capped collections, which models/documents/capped.ts enforces. */
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions } from "../../engine/documents/documents-api.ts";
 import { cappedLimits } from "../../models/documents/capped.ts";
@@ -14,7 +14,7 @@ export function parseCappedOptions(args: FieldReader): BsonDocument | undefined 
   const size = args.count("size");
   const max = args.count("max");
   if (args.flag("capped") === true) {
-    if (size !== undefined && size > 0) return documentOf({ capped: true, size, max });
+    if (size !== undefined && size > 0) return bsonDocumentFromFields({ capped: true, size, max });
     throw mqlError("InvalidOptions", "the 'size' field is required when 'capped' is true");
   }
   if (size === undefined && max === undefined) return undefined;
@@ -26,7 +26,7 @@ export function parseCappedOptions(args: FieldReader): BsonDocument | undefined 
 export function changedCappedLimits(options: BucketOptions, args: FieldReader): BsonDocument {
   const size = args.count("cappedSize");
   const max = args.count("cappedMax");
-  const changed = documentOf({ size, max });
+  const changed = bsonDocumentFromFields({ size, max });
   if (changed.size > 0 && cappedLimits(options) === undefined) {
     throw mqlError("InvalidOptions", "Collection must be capped to set cappedSize or cappedMax");
   }

@@ -2,7 +2,7 @@
  * Handles the options of MongoDB's time-series and clustered collections. Both are stored as
  * ordinary collections, with a hidden TTL index that removes expired documents.
  */
-import { documentOf, isDocument } from "../../bson/types.ts";
+import { bsonDocumentFromFields, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type {
   BucketOptions,
@@ -40,9 +40,13 @@ export function parseCollectionExpiry(args: FieldReader): CollectionExpiry {
   }
   // The key is descending, so that it does not collide with a client's usual ascending index on
   // this field.
-  const expiry = { key: documentOf({ [timeField]: -1 }), name: expiryName, expireAfterSeconds };
+  const expiry = {
+    key: bsonDocumentFromFields({ [timeField]: -1 }),
+    name: expiryName,
+    expireAfterSeconds,
+  };
   return {
-    options: documentOf({ expireAfterSeconds, timeseries: shown }),
+    options: bsonDocumentFromFields({ expireAfterSeconds, timeseries: shown }),
     expiry: expireAfterSeconds === undefined ? undefined : expiry,
   };
 }

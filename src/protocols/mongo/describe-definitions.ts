@@ -1,12 +1,12 @@
 /** Converts the options of collections and indexes to MongoDB's format. */
-import { documentOf, isDocument } from "../../bson/types.ts";
+import { bsonDocumentFromFields, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions, IndexRequest } from "../../engine/documents/documents-api.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
 
 export function describeCollectionOptions(options: BucketOptions): BsonDocument {
   const { validator, validationLevel, validationAction, others, collation } = options;
-  return documentOf({
+  return bsonDocumentFromFields({
     ...Object.fromEntries(others ?? []),
     validator,
     // Default values are omitted, as in MongoDB.
@@ -21,14 +21,23 @@ export function describeIdIndex({ collation, others }: BucketOptions): BsonDocum
   const clustered = others?.get("clusteredIndex");
   if (isDocument(clustered)) {
     const expireAfterSeconds = others?.get("expireAfterSeconds");
-    return documentOf({ ...Object.fromEntries(clustered), expireAfterSeconds, clustered: true });
+    return bsonDocumentFromFields({
+      ...Object.fromEntries(clustered),
+      expireAfterSeconds,
+      clustered: true,
+    });
   }
-  const key = documentOf({ _id: 1 });
-  return documentOf({ v: 2, key, name: "_id_", collation: withCollationDefaults(collation) });
+  const key = bsonDocumentFromFields({ _id: 1 });
+  return bsonDocumentFromFields({
+    v: 2,
+    key,
+    name: "_id_",
+    collation: withCollationDefaults(collation),
+  });
 }
 
 export function describeIndex(index: IndexRequest): BsonDocument {
-  return documentOf({
+  return bsonDocumentFromFields({
     v: 2,
     key: index.key,
     name: index.name,

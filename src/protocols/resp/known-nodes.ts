@@ -1,7 +1,7 @@
 /** Describes the database's nodes and shards in the form that Redis and Kronotop clients expect. */
 import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { sha256 } from "../../base/sha256.ts";
-import { lacksRows } from "../../cluster/cluster-view.ts";
+import { roleHasNoServableData } from "../../cluster/cluster-view.ts";
 import type { RespClient, RespServer } from "./command.ts";
 
 /** The number of hexadecimal digits in a node id. */
@@ -53,7 +53,7 @@ export function knownNodes(client: RespClient): readonly KnownNode[] {
     const isSelf = name === nodeName;
     // Prefer the advertised address, because the connection may have come through another node.
     const text = addresses.resp ?? (isSelf ? client.localAddress : undefined);
-    if (text === undefined || role === "gone" || lacksRows(role)) return [];
+    if (text === undefined || role === "gone" || roleHasNoServableData(role)) return [];
     const about = { isLeader: name === view.leader, isSelf, index, lagMs };
     return [{ id: nodeId(name), ...addressOf(text), ...about }];
   });

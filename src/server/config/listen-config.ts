@@ -1,5 +1,5 @@
 /** Turns the `listen` option of open() into the configuration of a server. */
-import { invalidField, invalidArgument } from "../../base/invalid-argument.ts";
+import { invalidFieldError, invalidArgumentError } from "../../base/invalid-argument.ts";
 import { nonEmptyText } from "../../engine/common/shape.ts";
 import type { ListenOptions } from "../../engine/open/listen-options.ts";
 import { isLoopback, listenerNames, parseListenAddress } from "./listen-address.ts";
@@ -14,7 +14,7 @@ export const embeddedListenerNames = ["http", "grpc", "resp", "mongo"] as const;
  */
 export function configFromListenOptions(listen: ListenOptions): ServerConfig {
   if (listen.password !== undefined && !nonEmptyText.accepts(listen.password)) {
-    throw invalidField("open() options.listen.password", undefined, nonEmptyText.expected);
+    throw invalidFieldError("open() options.listen.password", undefined, nonEmptyText.expected);
   }
   const flags: Record<string, unknown> = {
     requirepass: listen.password,
@@ -33,11 +33,11 @@ export function configFromListenOptions(listen: ListenOptions): ServerConfig {
 function checkAddress(field: string, text: string, { password, insecure }: ListenOptions): void {
   const address = parseListenAddress(text);
   if (typeof address !== "object") {
-    throw invalidArgument(field, text, '"host:port", or ":port" for loopback');
+    throw invalidArgumentError(field, text, '"host:port", or ":port" for loopback');
   }
   if (isLoopback(address.host) || password !== undefined || insecure === true) return;
   const expected = "a loopback address, unless listen.password or listen.insecure is set";
-  throw invalidArgument(field, text, expected);
+  throw invalidArgumentError(field, text, expected);
 }
 
 /** Replaces the server's setting names in a message with the option names of open(). */

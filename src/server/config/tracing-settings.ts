@@ -3,7 +3,7 @@
  * or an endpoint. The exporters read their own variables, but endpoints are validated here, because
  * an exporter silently replaces an invalid endpoint with its default.
  */
-import { invalidField } from "../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../base/invalid-argument.ts";
 import { redactUrlSecrets } from "../../base/redact-url.ts";
 
 const exporterNames = ["otlp", "console", "none"] as const;
@@ -86,7 +86,7 @@ function oneOf<T extends string>(given: Variable | undefined, known: readonly [T
   if (given === undefined) return known[0];
   const found = known.find((each) => each === given.value.trim().toLowerCase());
   if (found === undefined)
-    throw invalidField(given.name, given.value, `one of ${known.join(", ")}`);
+    throw invalidFieldError(given.name, given.value, `one of ${known.join(", ")}`);
   return found;
 }
 
@@ -94,19 +94,23 @@ function checkEndpoint({ name, value }: Variable, protocol: OtlpProtocol): void 
   // The gRPC exporter also accepts host:port without a scheme.
   const url = protocol === "grpc" && !value.includes("://") ? `https://${value}` : value;
   if (/^https?:\/\//.test(url) && URL.canParse(url)) return;
-  throw invalidField(name, redactUrlSecrets(value), "a URL that begins with http:// or https://");
+  throw invalidFieldError(
+    name,
+    redactUrlSecrets(value),
+    "a URL that begins with http:// or https://",
+  );
 }
 
 function ratioOf(given: Variable | undefined): number {
   if (given === undefined) return 1;
   const ratio = Number(given.value);
   if (ratio >= 0 && ratio <= 1) return ratio;
-  throw invalidField(given.name, given.value, "a number from 0 to 1");
+  throw invalidFieldError(given.name, given.value, "a number from 0 to 1");
 }
 
 function countOf(given: Variable | undefined, least: number): number | undefined {
   if (given === undefined) return undefined;
   const count = Number(given.value);
   if (Number.isInteger(count) && count >= least && count <= COUNT_MAX) return count;
-  throw invalidField(given.name, given.value, `a whole number from ${least} to ${COUNT_MAX}`);
+  throw invalidFieldError(given.name, given.value, `a whole number from ${least} to ${COUNT_MAX}`);
 }

@@ -6,7 +6,7 @@
  * meta shard has its changes, so the stream keeps the order of a client's writes to several shards.
  */
 import { assert, must } from "../../base/assert.ts";
-import { keyFromBytes, keyToBytes, keyU48 } from "../../base/key.ts";
+import { keyFromBytes, keyToBytes, encodeKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -172,5 +172,5 @@ export class ChangeOutbox {
  * removed and added again numbers its changes from 1.
  */
 function positionOf([number, row]: Change): Key {
-  return keyU48(storedChangeTime(row)) + keyU48(number);
+  return encodeKeyU48(storedChangeTime(row)) + encodeKeyU48(number);
 }

@@ -8,7 +8,7 @@ import { must } from "../../base/assert.ts";
 import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { readDocument } from "../../bson/read.ts";
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -67,7 +67,7 @@ import { readPartsConsistently } from "./snapshot-reads.ts";
 const MERGE_DOCUMENTS = 500;
 const MERGE_BYTES = 1024 * 1024;
 
-const simple = documentOf({ locale: "simple" });
+const simple = bsonDocumentFromFields({ locale: "simple" });
 
 export interface PipelineHost {
   readonly routes: BucketRoutes;
@@ -254,8 +254,10 @@ class CrossShardPipeline implements PipelineSources {
     const { routes } = this.#host;
     const { asked } = this.#compiled;
     const callFor = (share: readonly Buffer[]): BucketPartCall<"aggregate"> => {
-      const $documents = documentOf({ $literal: share.map((each) => readDocument(each)) });
-      const pipeline = [documentOf({ $documents }), must(asked.pipeline.at(-1))];
+      const $documents = bsonDocumentFromFields({
+        $literal: share.map((each) => readDocument(each)),
+      });
+      const pipeline = [bsonDocumentFromFields({ $documents }), must(asked.pipeline.at(-1))];
       const own = { bucket: end.into.collection, bypassValidation: asked.bypassValidation };
       return { name: "aggregate", mode: "merge", request: { ...this.#options, ...own, pipeline } };
     };

@@ -3,7 +3,7 @@
  * results.
  */
 import { must } from "../../base/assert.ts";
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -41,7 +41,7 @@ import { needsSnapshots, readPartsIndependently, readPartsConsistently } from ".
 
 type Merging = FindRequest & Pick<SplitFind, "merge">;
 
-const byId = new ShardKey(documentOf({ _id: 1 }));
+const byId = new ShardKey(bsonDocumentFromFields({ _id: 1 }));
 
 export class DividedReads {
   readonly #routes: BucketRoutes;
@@ -113,7 +113,8 @@ export class DividedReads {
     const { context, bucket } = target;
     const lists = await this.#read(target, "distinct", request);
     function* open(): Steps<Buffer> {
-      for (const value of lists.flat()) yield encodeDocument(documentOf({ values: [value] }));
+      for (const value of lists.flat())
+        yield encodeDocument(bsonDocumentFromFields({ values: [value] }));
     }
     const { collation } = createQueryContext(parts, bucket, request);
     const reading = { ...parts, context, maxTimeMs: request.maxTimeMs };
@@ -152,10 +153,10 @@ export class DividedReads {
       numbers.map((shard) => this.#routes.send(target, shard, call)),
     );
     const shards = all.map(({ winningPlan, rejectedPlans }, at) => {
-      return documentOf({ shardName: String(numbers[at]), winningPlan, rejectedPlans });
+      return bsonDocumentFromFields({ shardName: String(numbers[at]), winningPlan, rejectedPlans });
     });
     const stage = all.length === 1 ? "SINGLE_SHARD" : "SHARD_MERGE";
-    const plan = documentOf({ stage, inputStage: all[0]?.winningPlan, shards });
+    const plan = bsonDocumentFromFields({ stage, inputStage: all[0]?.winningPlan, shards });
     return { ...all.reduce(sumStatistics), winningPlan: plan, rejectedPlans: [] };
   }
 

@@ -3,7 +3,7 @@ import { assert } from "../../base/assert.ts";
 import { crc16 } from "../../base/crc16.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { readField } from "../../bson/read.ts";
-import { documentOf } from "../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -268,8 +268,10 @@ function stillSorted({ filter, sort }: SingleWriteRequest, document: Buffer): Bs
   const paths = [...(sort?.keys() ?? [])].filter((path) => !path.startsWith("$"));
   const fields = paths.flatMap((path) => path.split(".", 1));
   const $literal = fields.map((field) => readField(document, field) ?? null);
-  const $expr = documentOf({ $eq: [fields.map((field) => `$${field}`), documentOf({ $literal })] });
-  return documentOf({ $and: [filter, documentOf({ $expr })] });
+  const $expr = bsonDocumentFromFields({
+    $eq: [fields.map((field) => `$${field}`), bsonDocumentFromFields({ $literal })],
+  });
+  return bsonDocumentFromFields({ $and: [filter, bsonDocumentFromFields({ $expr })] });
 }
 
 function withoutUpsert<Name extends SingleName>(call: BucketPartCall<Name>): BucketPartCall<Name> {

@@ -7,8 +7,8 @@
 import { assert, must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { awaitAllWrites, partlyAppliedError } from "../../base/outcome.ts";
-import { orderedKey } from "../../bson/ordered-key.ts";
-import { documentOf } from "../../bson/types.ts";
+import { encodeOrderedKey } from "../../bson/ordered-key.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -30,8 +30,8 @@ const LIST_BYTES = 1024 * 1024;
  */
 const ROUNDS_MAX = 1_000;
 
-const onlyId = documentOf({ _id: 1 });
-const simple = documentOf({ locale: "simple" });
+const onlyId = bsonDocumentFromFields({ _id: 1 });
+const simple = bsonDocumentFromFields({ locale: "simple" });
 
 type IdList = readonly BsonValue[];
 
@@ -97,8 +97,8 @@ export class IdListWrite<Name extends "update" | "delete"> {
         filter: restrictFilterToIds(new Map(), ids),
         collation: simple,
       });
-      const wanted = new Set(ids.map(orderedKey));
-      const areWanted = found.flat(2).every((id) => wanted.has(orderedKey(id)));
+      const wanted = new Set(ids.map(encodeOrderedKey));
+      const areWanted = found.flat(2).every((id) => wanted.has(encodeOrderedKey(id)));
       assert(areWanted, "Only documents that were not written may be listed again");
       await this.#writeAll(found, round + 1);
     }

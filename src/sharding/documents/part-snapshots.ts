@@ -15,7 +15,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { keyU32 } from "../../base/key.ts";
+import { encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
@@ -154,7 +154,7 @@ export class BucketPartSnapshots {
  * the key of any row, and includes the transaction id so that transactions do not block each other.
  */
 export function idInsertLockName(bucketId: number, transactionId: string): Key {
-  return `${documentsPrefix}\xff${keyU32(bucketId)}${transactionId}`;
+  return `${documentsPrefix}\xff${encodeKeyU32(bucketId)}${transactionId}`;
 }
 
 function snapshotLost(): Error {

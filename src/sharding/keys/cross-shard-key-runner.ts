@@ -10,7 +10,7 @@ import { must } from "../../base/assert.ts";
 import { hashSlotOfKey } from "../../base/crc16.ts";
 import { shardTimeMs } from "../../base/ids.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
-import { keyAfterPrefix, keyToBytes, keyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, keyToBytes, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -293,7 +293,7 @@ export class CrossShardKeyRunner {
     if (prefix !== undefined) return this.rows.shardOf(prefix) ?? this.#owners.get(prefix);
     if (!row.startsWith(expiryPrefix)) return must(this.#owners.get(row));
     const { namespaceId, tail } = readExpiryKey(row);
-    return must(this.#owners.get(headerRowPrefix + keyU32(namespaceId) + tail));
+    return must(this.#owners.get(headerRowPrefix + encodeKeyU32(namespaceId) + tail));
   }
 
   #use(shard: number) {

@@ -9,7 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { keyU8 } from "../../base/key.ts";
+import { encodeKeyU8 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkHandshake, LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -74,7 +74,7 @@ export class LogEndGuard implements LinkHandshake {
     this.failed = new Promise((_, reject) => (this.#fail = reject));
     this.failed.catch(() => {});
     this.#service = own.links.offer<Calls>("ends", {
-      ended: (from, end) => this.#store(logEndPrefix + keyU8(from), end),
+      ended: (from, end) => this.#store(logEndPrefix + encodeKeyU8(from), end),
     });
     own.links.handshake = this;
   }
@@ -136,7 +136,7 @@ export class LogEndGuard implements LinkHandshake {
       void this.#store(logEndPrefix, { since });
     }
     if (theirs !== undefined && (heard === undefined || isBefore(heard, theirs))) {
-      void this.#store(logEndPrefix + keyU8(other), theirs);
+      void this.#store(logEndPrefix + encodeKeyU8(other), theirs);
     }
     return true;
   }
@@ -169,7 +169,7 @@ export class LogEndGuard implements LinkHandshake {
   }
 
   #storedEndOf(other: number): LogEnd | undefined {
-    const row = this.#own.shard.tip.get(logEndPrefix + keyU8(other));
+    const row = this.#own.shard.tip.get(logEndPrefix + encodeKeyU8(other));
     return row && decodeJsonRowValue<LogEnd>(row);
   }
 

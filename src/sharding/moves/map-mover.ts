@@ -9,7 +9,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
-import { keyU8 } from "../../base/key.ts";
+import { encodeKeyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
@@ -143,7 +143,7 @@ export class OrderedMapMover {
     const { routes, links, shard } = this.#own;
     if (!routes.map.maps.isMoving) return [];
     return routes.map.mapSourcesOf(links.own).filter((source) => {
-      const row = shard.durable.get(receivedMapsPrefix + keyU8(source));
+      const row = shard.durable.get(receivedMapsPrefix + encodeKeyU8(source));
       return row === undefined || decodeJsonRowValue<number>(row) < routes.map.version;
     });
   }
@@ -175,7 +175,7 @@ export class OrderedMapMover {
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
       shard.stamps.advancePast(tx, stamp);
-      tx.put(receivedMapsPrefix + keyU8(source), encodeJsonRowValue(map.version));
+      tx.put(receivedMapsPrefix + encodeKeyU8(source), encodeJsonRowValue(map.version));
     });
   }
 

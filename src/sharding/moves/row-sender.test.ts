@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { seeds } from "../../../test/support/torture.ts";
-import { keyU32 } from "../../base/key.ts";
+import { encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -39,7 +39,7 @@ for (const [name, { moving, kinds, all }] of Object.entries(models)) {
     for (const seed of seeds(20)) {
       const random = new SeededRandom(seed);
       const change = (tx: Transaction): void => {
-        const prefix = `${kinds[random.below(kinds.length)]}${keyU32(6 + random.below(3))}`;
+        const prefix = `${kinds[random.below(kinds.length)]}${encodeKeyU32(6 + random.below(3))}`;
         const key = prefix + (10 + random.below(40));
         const kind = random.below(10);
         if (kind === 0) tx.deleteRange(key, `${key.slice(0, -1)}a`);
@@ -64,7 +64,7 @@ for (const [name, { moving, kinds, all }] of Object.entries(models)) {
         isLast = pieces >= 30 && piece.isLast;
       }
       sender.close();
-      const expected = rowsIn(source, all).filter(([key]) => key.slice(-6, -2) === keyU32(7));
+      const expected = rowsIn(source, all).filter(([key]) => key.slice(-6, -2) === encodeKeyU32(7));
       assert.deepEqual(rowsIn(target, all), expected, `Seed ${seed}`);
     }
   });
@@ -77,7 +77,7 @@ test("RowSender sends a row once for many changes, and reports faster writers", 
   assert.equal((await sender.next(shard.durableIndex)).isLast, true);
   const write = async (bytes: number) => {
     for (let n = 0; n < 30; n++) {
-      await shard.execute((tx) => tx.put(`Z${keyU32(7)}k`, Buffer.alloc(bytes, n)));
+      await shard.execute((tx) => tx.put(`Z${encodeKeyU32(7)}k`, Buffer.alloc(bytes, n)));
     }
     const { rows, isOutrun } = await sender.next(shard.durableIndex);
     return [rows.map(([, value]) => value?.[0]), isOutrun];

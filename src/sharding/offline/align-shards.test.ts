@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { StoppedNode } from "../../../test/support/stopped-shards.ts";
 import { must } from "../../base/assert.ts";
 import { logIndex } from "../../base/ids.ts";
-import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
-import { initialCopyProgress } from "../../cluster/copy-rows.ts";
+import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
+import { initialRowCopyProgress } from "../../cluster/copy-rows.ts";
 import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { slotMapKey } from "../../engine/layout/rows.ts";
@@ -46,7 +46,7 @@ test("alignShards() leaves the recorded cut if it cannot begin", async () => {
   await assert.rejects(node.align({ connect: other }), /does not belong to/);
   await node.until(must(node.logs[1]).trim(logIndex(4)));
   await assert.rejects(node.align(), /does not reach back to what is in data\/shards\/1/);
-  await copyProgressFile(node.disk, "data/shards/1").write(initialCopyProgress);
+  await createRowCopyProgressFile(node.disk, "data/shards/1").write(initialRowCopyProgress);
   await assert.rejects(node.align(), /still copying rows/);
   assert.deepEqual(
     [node.applied, (await node.file(0).read())?.cut],

@@ -9,7 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
+import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -59,7 +59,8 @@ export async function alignShards(
 ): Promise<ShutdownPosition[]> {
   const { disk, clock, connect } = parts;
   for (const { path } of shards) {
-    if ((await copyProgressFile(disk, path).read()) !== undefined) throw incompleteCopyError(path);
+    if ((await createRowCopyProgressFile(disk, path).read()) !== undefined)
+      throw incompleteCopyError(path);
   }
   const inTime = deadline(parts);
   const connecting = shards.map(async (each, shard) => ({ ...(await connect(shard)), ...each }));

@@ -7,7 +7,7 @@
  * until then, so calls on its topics wait. The result of each completed change is stored in a row.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { encodeKeyText, keyU32 } from "../../base/key.ts";
+import { encodeKeyText, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { createRescheduleChange } from "../../engine/events/event-queries.ts";
 import { settleCommittedDelivery } from "../../models/events/deliveries/settle-committed.ts";
@@ -146,5 +146,5 @@ export class CommittedChangeApplier {
 }
 
 function stepKey(id: string, index: number): Key {
-  return committedStepPrefix + encodeKeyText(id) + keyU32(index);
+  return committedStepPrefix + encodeKeyText(id) + encodeKeyU32(index);
 }

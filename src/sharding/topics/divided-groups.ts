@@ -4,7 +4,7 @@
  * never do so themselves.
  */
 import { awaitAllWrites } from "../../base/outcome.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { checkGroupName, checkSeekOffset } from "../../models/events/groups/groups.ts";
@@ -76,7 +76,7 @@ export class DividedGroups {
    * may throw.
    */
   async ensure(topic: Topic, name: string, ifNew?: () => Promise<void>): Promise<void> {
-    checkWellFormed("Group", name);
+    checkWellFormedUnicode("Group", name);
     checkGroupName(name);
     if (this.#agreed.get(topic)?.has(name) === true) return;
     await this.#enqueue(topic, async () => {

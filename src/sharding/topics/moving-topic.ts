@@ -1,5 +1,5 @@
 /** The rows that move with a topic, or with some of its partitions. */
-import { keyU16, keyU32, readKeyU16 } from "../../base/key.ts";
+import { encodeKeyU16, encodeKeyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import {
   dedupCoveragePrefix,
@@ -35,7 +35,7 @@ export function movingTopicRows({ topicId, part }: MovingTopic): MovingRowSelect
   // Leave out the rows that describe the deduplication index, because each shard has its own index
   // of event ids.
   const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupCoveragePrefix);
-  const prefixes = new Set(kinds.map((kind) => kind + keyU32(topicId)));
+  const prefixes = new Set(kinds.map((kind) => kind + encodeKeyU32(topicId)));
   const partitions = part && new Set(part.partitions);
   /**
    * Returns one key range per moving partition, if the partition number directly follows `prefix`
@@ -43,7 +43,7 @@ export function movingTopicRows({ topicId, part }: MovingTopic): MovingRowSelect
    */
   const narrowed = (prefix: Key): KeyRange[] | undefined => {
     if (prefix.length !== numberAt(prefix)) return undefined;
-    return part?.partitions.map((number) => rangeOf(prefix + keyU16(number)));
+    return part?.partitions.map((number) => rangeOf(prefix + encodeKeyU16(number)));
   };
   const ranges = [...prefixes].flatMap((prefix) => narrowed(prefix) ?? [rangeOf(prefix)]);
   return {

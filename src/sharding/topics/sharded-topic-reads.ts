@@ -1,5 +1,5 @@
 /** Runs the monitor's topic queries on the shards that have the topics, and merges the results. */
-import { keyU48, keyU48Max } from "../../base/key.ts";
+import { encodeKeyU48, KEY_U48_MAX } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { topicIdsOf } from "../../engine/monitor/monitor.ts";
@@ -325,7 +325,9 @@ export function mergeDeadLetterPages(
   query: DeadLetterSearch,
 ): DeadLetterPage {
   const placeOf = (cursor: DeadLetterCursor) => {
-    const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));
+    const parts = cursor.map((each) =>
+      encodeKeyU48(query.order === "oldest" ? each : KEY_U48_MAX - each),
+    );
     return { cursor, rank: parts.join("") };
   };
   const ranked = pages.map(({ items, places, next }) => {

@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
-import { keyU32, readKeyU16 } from "../../base/key.ts";
+import { encodeKeyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -318,7 +318,7 @@ export class TopicCopier {
     const { model, shard } = this.#parts;
     const whole = { ...row, homes: undefined, held: undefined, away: undefined };
     const copy = new Topic(this.#topic(row.id).ref, whole);
-    const blocks = allBlocksPrefix + keyU32(row.id);
+    const blocks = allBlocksPrefix + encodeKeyU32(row.id);
     for (const [key, value] of rows) {
       if (value === undefined || !key.startsWith(blocks)) continue;
       const partition = copy.partition(readKeyU16(key, blocks.length));
@@ -362,7 +362,7 @@ export function whyIndivisible(
     return [...shard.tip.range(prefix, prefixEnd(prefix), { limit: 1 })].length > 0;
   };
   if (has(schedulesPrefix(topic.id))) return "it has schedules";
-  if (has(webhookPrefix + keyU32(topic.id))) return "it has a webhook";
+  if (has(webhookPrefix + encodeKeyU32(topic.id))) return "it has a webhook";
   if (topic.jobs.hasBatches === true) return "it takes part in batches";
   if (topic.priorities.length > 0) return "its events have priorities";
   const limited = [...model.groups.of(topic).values()].find(({ isLimited }) => isLimited);

@@ -4,18 +4,18 @@
  * transaction that is prepared on their topic, because their clients may already have seen its
  * effects on another shard.
  */
-import { encodeKeyText, keyU32 } from "../../base/key.ts";
+import { encodeKeyText, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
 import type { RowLocks } from "../transactions/row-locks.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 
 export function topicLockRange(topicId: number): readonly [start: Key, end: Key] {
-  return [eventsPrefix + keyU32(topicId), eventsPrefix + keyU32(topicId + 1)];
+  return [eventsPrefix + encodeKeyU32(topicId), eventsPrefix + encodeKeyU32(topicId + 1)];
 }
 
 export function eventLockName(topicId: number, id: string): Key {
-  return eventsPrefix + keyU32(topicId) + encodeKeyText(id.toWellFormed());
+  return eventsPrefix + encodeKeyU32(topicId) + encodeKeyText(id.toWellFormed());
 }
 
 /**
@@ -23,7 +23,7 @@ export function eventLockName(topicId: number, id: string): Key {
  * because it also blocks schedules and calls that have already begun.
  */
 export function offsetsLockName(topicId: number): Key {
-  return `${eventsPrefix}\xff${keyU32(topicId)}`;
+  return `${eventsPrefix}\xff${encodeKeyU32(topicId)}`;
 }
 
 export class TopicLocks {

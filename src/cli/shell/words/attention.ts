@@ -9,7 +9,7 @@ import type {
   TopicResponse,
 } from "../responses.ts";
 import { countWithNoun, sizeText, humanDuration } from "../human-readable.ts";
-import { healthText } from "./group-health.ts";
+import { formatGroupHealth } from "./group-health.ts";
 import { limitRejectionText } from "./limits.ts";
 
 const LATE_MS = 60_000;
@@ -21,7 +21,7 @@ const FULL_SHARE = 0.9;
  * The server state that `status` collects. A field is absent if the user lacks permission or the
  * server cannot provide it.
  */
-export interface StatusFindings {
+export interface CollectedServerState {
   readonly readiness: { readonly ready: boolean; readonly reason?: string };
   readonly server?: ServerStatus | undefined;
   readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
@@ -34,7 +34,7 @@ export interface StatusFindings {
 }
 
 /** Returns one message per problem, the most serious kinds first. */
-export function findStatusProblems(findings: StatusFindings, now: number): string[] {
+export function findStatusProblems(findings: CollectedServerState, now: number): string[] {
   const { groups = [], schedules = [], limits = [], errors = [] } = findings;
   const lines = [
     ...serverProblems(findings),
@@ -45,9 +45,9 @@ export function findStatusProblems(findings: StatusFindings, now: number): strin
   const late = groups.filter((group) => ageOf(group) > LATE_MS || waitsForRate(group, now));
   for (const answer of late.sort((a, b) => ageOf(b) - ageOf(a))) {
     const { group, topic, waiting = 0, out = 0 } = answer;
-    const behind = `is ${humanDuration(ageOf(answer))} behind, with ${countWithNoun(waiting + out, "event")}`;
-    const why = healthText({ answer }, now);
-    lines.push(`Group ${group} of ${topic} ${behind}${why === "" ? "" : `: ${why}`}`);
+    const lagText = `is ${humanDuration(ageOf(answer))} behind, with ${countWithNoun(waiting + out, "event")}`;
+    const why = formatGroupHealth({ answer }, now);
+    lines.push(`Group ${group} of ${topic} ${lagText}${why === "" ? "" : `: ${why}`}`);
   }
   for (const { name, topic, paused, nextAt = now } of schedules) {
     if (paused || now - nextAt <= LATE_MS) continue;
@@ -80,7 +80,7 @@ function serverProblems({
   server,
   nodes = [],
   webhooks = [],
-}: StatusFindings): string[] {
+}: CollectedServerState): string[] {
   const lines = readiness.ready ? [] : [`The server is not ready: ${readiness.reason}`];
   const disk = server?.disk;
   if (disk !== undefined && disk.freeBytes < FREE_SHARE_MIN * disk.totalBytes) {
@@ -100,7 +100,7 @@ function serverProblems({
 }
 
 /** Reports schedules that skip runs because a group is not processing the previous run. */
-function blockedSchedules({ schedules = [], groups = [] }: StatusFindings): string[] {
+function blockedSchedules({ schedules = [], groups = [] }: CollectedServerState): string[] {
   const stopped = groups.filter(({ paused, waiting = 0, out = 0, memberCount = 0 }) => {
     return waiting > 0 && (paused || memberCount + out === 0);
   });
@@ -119,7 +119,7 @@ function blockedSchedules({ schedules = [], groups = [] }: StatusFindings): stri
 /**
  * Reports topics that have due events but no consumer group. The check for late groups misses them.
  */
-function topicsWithoutGroups({ topics = [] }: StatusFindings, now: number): string[] {
+function topicsWithoutGroups({ topics = [] }: CollectedServerState, now: number): string[] {
   return topics.flatMap(({ topic, groups, waiting = 0, oldestDueAt }) => {
     if (groups !== 0 || oldestDueAt === undefined) return [];
     const oldest = `the oldest for ${humanDuration(Math.max(0, now - oldestDueAt))}`;

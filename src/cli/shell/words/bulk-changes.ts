@@ -5,7 +5,7 @@
  */
 import type { TaskResponse } from "../responses.ts";
 import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
-import { printOutcome, formatOptional } from "../columns.ts";
+import { printJsonOrSentence, formatOptional } from "../columns.ts";
 import { ServerError, usageError } from "../failures.ts";
 import {
   countWithNoun,
@@ -16,9 +16,9 @@ import {
 } from "../human-readable.ts";
 import { CommandContext } from "../session.ts";
 import { pollUntilComplete } from "../waiting.ts";
-import { eventFilterOf } from "./filter.ts";
+import { eventFilterFromArguments } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
-import { tasksPath } from "./tasks.ts";
+import { tasksApiPath } from "./tasks.ts";
 
 const STOP_MS_MAX = 2000;
 const IDS_SHOWN = 3;
@@ -57,16 +57,20 @@ async function change(
     const count = await dryRun(run, request);
     if (given.has("count") || count.matched === 0) {
       const { noun } = wording[action];
-      return printOutcome(run, count, `${countWithNoun(count.matched, noun)}${idsText(count)}`);
+      return printJsonOrSentence(
+        run,
+        count,
+        `${countWithNoun(count.matched, noun)}${idsText(count)}`,
+      );
     }
     await run.confirm(confirmationText(run, request, count));
     request = limitToConfirmed(request, count);
   }
-  const started = await run.post<TaskResponse>(tasksPath, request);
+  const started = await run.post<TaskResponse>(tasksApiPath, request);
   const stop = `${run.session.commandPrefix}task stop ${started.id}`;
   const isLater = action !== "move" && (request.at ?? request.delayMs) !== undefined;
   if (started.state === "running" && (isLater || request.perSecond !== undefined)) {
-    return printOutcome(run, started, `Task ${started.id}. Stop it with: ${stop}`);
+    return printJsonOrSentence(run, started, `Task ${started.id}. Stop it with: ${stop}`);
   }
   const task = await waitForTask(run, started).catch((error: unknown) => {
     run.screen.note(`Task ${started.id} is still running. Stop it with: ${stop}`);
@@ -77,12 +81,12 @@ async function change(
     action === "move"
       ? formatOptional(task.at, (at) => ` to ${absoluteAndRelativeTime(at, run.zone)}`)
       : "";
-  await printOutcome(run, task, `${did} ${countWithNoun(task.matched, noun)}${to}`);
+  await printJsonOrSentence(run, task, `${did} ${countWithNoun(task.matched, noun)}${to}`);
   checkDone(task);
 }
 
 function requestOf(given: ParsedArguments, action: TaskAction): TaskRequest {
-  const filter = eventFilterOf(given);
+  const filter = eventFilterFromArguments(given);
   const at = given.number("at");
   const delayMs = given.number("in");
   if (action === "move" && at === undefined && delayMs === undefined) {
@@ -109,11 +113,11 @@ async function dryRun(run: CommandContext, request: TaskRequest): Promise<TaskRe
   // run.
   const time = action === "move" ? { at: request.at, delayMs: request.delayMs } : {};
   const body = { action, filter, limit, ...time, dryRun: true };
-  const started = await run.post<TaskResponse>(tasksPath, body);
+  const started = await run.post<TaskResponse>(tasksApiPath, body);
   const task = await waitForTask(run, started).catch(async (error: unknown) => {
     // Stop the dry run, whose count is no longer needed. If that fails too, it finishes on its own.
     const after = new CommandContext(run.session, AbortSignal.timeout(STOP_MS_MAX));
-    await after.post(`${tasksPath}/${started.id}/stop`).catch(() => {});
+    await after.post(`${tasksApiPath}/${started.id}/stop`).catch(() => {});
     throw error;
   });
   checkDone(task);
@@ -155,7 +159,7 @@ function idsText({ sample, matched }: TaskResponse): string {
 
 function waitForTask(run: CommandContext, started: TaskResponse): Promise<TaskResponse> {
   if (started.state !== "running") return Promise.resolve(started);
-  const ask = (): Promise<TaskResponse> => run.get(`${tasksPath}/${started.id}`);
+  const ask = (): Promise<TaskResponse> => run.get(`${tasksApiPath}/${started.id}`);
   return pollUntilComplete(run, ask, ({ state, matched, scanned }) => {
     return state === "running"
       ? `${formatGroupedCount(matched)} of ${formatGroupedCount(scanned)} so far`

@@ -21,7 +21,7 @@ export interface EventFilter extends TimeRange {
   readonly meta: Readonly<Record<string, string>> | undefined;
 }
 
-export function eventFilterOf(given: ParsedArguments): EventFilter {
+export function eventFilterFromArguments(given: ParsedArguments): EventFilter {
   return {
     topic: given.text("topic"),
     group: given.text("group"),
@@ -31,7 +31,7 @@ export function eventFilterOf(given: ParsedArguments): EventFilter {
     state: given.text("state"),
     error: given.text("error"),
     meta: given.tags.size === 0 ? undefined : Object.fromEntries(given.tags),
-    ...timeRangeOf(given),
+    ...timeRangeFromArguments(given),
   };
 }
 
@@ -40,7 +40,7 @@ export function filterToQuery({ meta = {}, ...rest }: EventFilter): QueryParamet
   return { ...rest, ...Object.fromEntries(tags) };
 }
 
-export function timeRangeOf(given: ParsedArguments): TimeRange {
+export function timeRangeFromArguments(given: ParsedArguments): TimeRange {
   const now = Date.now();
   const next = given.number("next");
   const last = given.number("last");

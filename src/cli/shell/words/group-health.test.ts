@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { healthText } from "./group-health.ts";
+import { formatGroupHealth } from "./group-health.ts";
 
-test("healthText() says why a group is behind", () => {
+test("formatGroupHealth() says why a group is behind", () => {
   const group = { group: "g", topic: "t", paused: false, waiting: 600, memberCount: 1 };
   const cases = [
     [{ waiting: 0 }, [5, 5, 0], ""],
@@ -21,6 +21,6 @@ test("healthText() says why a group is behind", () => {
   ] as const;
   for (const [more, [fired, acknowledged, failed], expected] of cases) {
     const pace = { fired, acknowledged, failed };
-    assert.equal(healthText({ answer: { ...group, ...more }, pace }, 0), expected);
+    assert.equal(formatGroupHealth({ answer: { ...group, ...more }, pace }, 0), expected);
   }
 });

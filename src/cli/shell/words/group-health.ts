@@ -29,14 +29,14 @@ export const groupColumns: readonly Column<GroupRow>[] = [
   },
   countColumn("dead", ({ answer }) => answer.dead),
   countColumn("workers", ({ answer }) => answer.memberCount),
-  { name: "", shown: (row) => healthText(row) },
+  { name: "", shown: (row) => formatGroupHealth(row) },
 ];
 
 /**
  * Explains why the group is behind or how its backlog is changing. Returns "" if the group is
  * healthy.
  */
-export function healthText({ answer, pace }: GroupRow, now = Date.now()): string {
+export function formatGroupHealth({ answer, pace }: GroupRow, now = Date.now()): string {
   const { paused, waiting = 0, out = 0, memberCount = 0, members = [], nextStartAt } = answer;
   if (paused) return "paused";
   if (pace !== undefined && pace.failed > 0 && pace.acknowledged === 0) {

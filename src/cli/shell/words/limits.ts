@@ -6,10 +6,10 @@ import { limitNames, limitSubjectKinds } from "../../../engine/limits/limit-name
 import type { LimitName, LimitSubjectKind } from "../../../engine/limits/limit-names.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ParsedArguments } from "../arguments.ts";
-import { countColumn, printList, printOutcome, textColumn } from "../columns.ts";
+import { countColumn, printList, printJsonOrSentence, textColumn } from "../columns.ts";
 import { usageError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
-import { limitSubjectKeywords } from "../parameters.ts";
+import { keywordByLimitSubjectKind } from "../parameters.ts";
 import { formatGroupedCount, sizeText } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
@@ -28,7 +28,7 @@ export const limitColumns: readonly Column<LimitReport>[] = [
 ];
 
 export async function readLimits(run: CommandContext): Promise<readonly LimitReport[]> {
-  return (await askLimits<{ limits: LimitReport[] }>(run, { path: apiPath`limits` })).limits;
+  return (await requestLimits<{ limits: LimitReport[] }>(run, { path: apiPath`limits` })).limits;
 }
 
 export async function limits(run: CommandContext, given: ParsedArguments): Promise<void> {
@@ -45,7 +45,7 @@ export async function limits(run: CommandContext, given: ParsedArguments): Promi
     return (word ?? wordOf(each.kind)) === wordOf(each.kind) && (name ?? each.name) === each.name;
   });
   if (change === undefined) return printLimits(run, own);
-  const kind = Object.entries(limitSubjectKeywords).find(([, each]) => each === word)?.[0];
+  const kind = Object.entries(keywordByLimitSubjectKind).find(([, each]) => each === word)?.[0];
   if (kind === undefined || name === undefined)
     throw usageError(`Name a subject, as in: ${example}`);
   const path = apiPath`limits/${kind}/${name}`;
@@ -53,12 +53,12 @@ export async function limits(run: CommandContext, given: ParsedArguments): Promi
   const merged = new Map([...own.map(({ limit, max }) => [limit, max] as const), ...values]);
   const kept = change === "set" ? [...merged].filter(([, max]) => max !== 0) : [];
   if (kept.length === 0) {
-    const answer = await askLimits<{ deleted: boolean }>(run, { method: "DELETE", path });
+    const answer = await requestLimits<{ deleted: boolean }>(run, { method: "DELETE", path });
     const state = answer.deleted ? "has no limits now" : "had no limits";
-    return printOutcome(run, answer, `The ${word} ${name} ${state}`);
+    return printJsonOrSentence(run, answer, `The ${word} ${name} ${state}`);
   }
   const body = Object.fromEntries(kept);
-  const answer = await askLimits<{ limits: LimitReport[] }>(run, { method: "PUT", path, body });
+  const answer = await requestLimits<{ limits: LimitReport[] }>(run, { method: "PUT", path, body });
   return printLimits(run, answer.limits);
 }
 
@@ -69,7 +69,7 @@ export function limitRejectionText({ kind, name, limit, max, refused }: LimitRep
 }
 
 /** Sends a request without the session's namespace, because limits are server-wide. */
-function askLimits<Body>(
+function requestLimits<Body>(
   run: CommandContext,
   request: Parameters<CommandContext["request"]>[0],
 ): Promise<Body> {
@@ -81,7 +81,7 @@ function printLimits(run: CommandContext, rows: readonly LimitReport[]): Promise
 }
 
 function wordOf(kind: LimitSubjectKind): string {
-  return limitSubjectKeywords[kind];
+  return keywordByLimitSubjectKind[kind];
 }
 
 function amountText(limit: LimitName, amount: number): string {

@@ -1,6 +1,6 @@
 /** Implements the `pause` and `resume` commands. */
 import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
-import { printOutcome } from "../columns.ts";
+import { printJsonOrSentence } from "../columns.ts";
 import { ServerError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import type { CommandContext } from "../session.ts";
@@ -25,7 +25,7 @@ async function setPaused(
   if (name === undefined) await checkExists(run, apiPath`topics/${topic}`);
   else if (part === "group") await checkExists(run, apiPath`topics/${topic}/groups/${name}`);
   const state = verb === "pause" ? "is paused" : "goes on";
-  await printOutcome(run, await run.post<object>(path), `${what} ${state}`);
+  await printJsonOrSentence(run, await run.post<object>(path), `${what} ${state}`);
 }
 
 /**

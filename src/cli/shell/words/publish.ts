@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { addAbortSignal } from "node:stream";
 import { systemErrorCode } from "../../../base/any-realm.ts";
 import type { ParsedArguments } from "../arguments.ts";
-import { printOutcome } from "../columns.ts";
+import { printJsonOrSentence } from "../columns.ts";
 import { usageError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { absoluteAndRelativeTime, sizeText } from "../human-readable.ts";
@@ -48,7 +48,7 @@ export async function publish(run: CommandContext, given: ParsedArguments): Prom
   const sentence = receipt.duplicate
     ? `${topic} has ${id} already, ${due}: nothing was stored`
     : `${verb} ${id} in ${topic}, ${due}`;
-  await printOutcome(run, { topic, id, ...receipt }, sentence);
+  await printJsonOrSentence(run, { topic, id, ...receipt }, sentence);
 }
 
 /** The payload that was typed, or the content of `file`. */

@@ -1,6 +1,6 @@
 /** Implements the `reload` command, which makes the server reload its settings. */
 import type { ReloadResult } from "../../../protocols/http/server-control.ts";
-import { printOutcome } from "../columns.ts";
+import { printJsonOrSentence } from "../columns.ts";
 import { ServerError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { escapeTerminalLine } from "../safe-text.ts";
@@ -15,7 +15,7 @@ export async function reload(run: CommandContext): Promise<void> {
   });
   const { changed, needRestart } = answer;
   if (run.format === "json" || changed.length + needRestart.length === 0) {
-    return printOutcome(run, answer, "Reloaded: no setting has changed");
+    return printJsonOrSentence(run, answer, "Reloaded: no setting has changed");
   }
   const lines = [
     ...changed.map(({ setting, from, to }) => `${setting} was ${from || "off"}, is ${to || "off"}`),

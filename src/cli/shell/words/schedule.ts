@@ -1,7 +1,7 @@
 /** Implements the `schedule` command, which creates or replaces a recurring schedule. */
 import type { ScheduleResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
-import { printOutcome, formatOptional } from "../columns.ts";
+import { printJsonOrSentence, formatOptional } from "../columns.ts";
 import { ignoreForbiddenOrNotFound } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { absoluteAndRelativeTime } from "../human-readable.ts";
@@ -38,5 +38,5 @@ export async function schedule(run: CommandContext, given: ParsedArguments): Pro
     (time) => `, next run ${absoluteAndRelativeTime(time, run.zone)}`,
   );
   const when = `${stored.cron} in ${stored.timeZone}${stored.paused ? ", paused" : next}`;
-  await printOutcome(run, stored, `Scheduled ${name} of ${topic}: ${when}`);
+  await printJsonOrSentence(run, stored, `Scheduled ${name} of ${topic}: ${when}`);
 }

@@ -20,8 +20,8 @@ import type { QueryParameters } from "../../http-client.ts";
 import { countWithNoun } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
-import { pollUntilComplete, countingProgressText } from "../waiting.ts";
-import { eventFilterOf, filterToQuery } from "./filter.ts";
+import { pollUntilComplete, stillCountingMessage } from "../waiting.ts";
+import { eventFilterFromArguments, filterToQuery } from "./filter.ts";
 
 const TABLE_PAGE_ROWS = 100;
 const PIPED_PAGE_ROWS = 1000;
@@ -99,7 +99,7 @@ export async function readDeadLetterErrors(
   const ask = (): Promise<{ errors: DeadLetterErrorResponse[]; complete: boolean }> => {
     return run.get(apiPath`dead-letters/errors`, scope);
   };
-  return (await pollUntilComplete(run, ask, countingProgressText)).errors;
+  return (await pollUntilComplete(run, ask, stillCountingMessage)).errors;
 }
 
 /**
@@ -121,8 +121,8 @@ async function* search<Item>(
   { path, query }: { readonly path: string; readonly query?: QueryParameters },
 ): AsyncGenerator<readonly Item[]> {
   const isForPeople = run.format === "table";
-  const asked = {
-    ...filterToQuery(eventFilterOf(given)),
+  const searchQuery = {
+    ...filterToQuery(eventFilterFromArguments(given)),
     ...query,
     order: given.text("order"),
     payloadBytesMax: isForPeople && !run.isExpanded ? PAYLOAD_BYTES_MAX : undefined,
@@ -132,7 +132,7 @@ async function* search<Item>(
   let after: string | undefined;
   do {
     const limit = Math.min(left, isForPeople ? TABLE_PAGE_ROWS : PIPED_PAGE_ROWS);
-    const page: SearchResponse<Item> = await run.get(path, { ...asked, limit, after });
+    const page: SearchResponse<Item> = await run.get(path, { ...searchQuery, limit, after });
     yield page.items;
     left -= page.items.length;
     scanned += page.scanned;

@@ -11,7 +11,7 @@ import {
   formatOptional,
   timeColumn,
 } from "../columns.ts";
-import { ignoreForbiddenOrNotFound, ServerError, suggestionSuffix } from "../failures.ts";
+import { ignoreForbiddenOrNotFound, ServerError, didYouMeanSuffix } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import {
   countWithNoun,
@@ -139,6 +139,6 @@ async function readEventHistory(
       payloadBytesMax: 0,
     });
     const meant = items.map((item) => item.id).join(" or ");
-    throw new ServerError(error.message + suggestionSuffix(meant || undefined), error.status);
+    throw new ServerError(error.message + didYouMeanSuffix(meant || undefined), error.status);
   }
 }

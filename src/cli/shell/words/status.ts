@@ -11,9 +11,9 @@ import { apiPath } from "../shell-http-client.ts";
 import { countWithNoun, formatGroupedCount, sizeText, humanDuration } from "../human-readable.ts";
 import { toTerminalSafeJson, escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
-import { formatNameValueLines, Table } from "../table.ts";
+import { formatNameValueLines, TablePrinter } from "../table.ts";
 import { findStatusProblems } from "./attention.ts";
-import type { StatusFindings } from "./attention.ts";
+import type { CollectedServerState } from "./attention.ts";
 import { limitColumns, readLimits } from "./limits.ts";
 import { readGroups, readSchedules, readTopics } from "./lists.ts";
 import { readDeadLetterErrors } from "./searches.ts";
@@ -39,7 +39,7 @@ export async function status(run: CommandContext): Promise<void> {
     await run.screen.print([headlineOf(findings, attention.length)], "bold");
     await run.screen.print(shown.map((line) => `  ${escapeTerminalLine(line)}`));
     await run.screen.print(["", ...formatNameValueLines(facts)]);
-    await printNearest(run, limits ?? []);
+    await printTightestLimits(run, limits ?? []);
   } else {
     await printList<Fact>(run, {
       pages: [attention.map((line) => ["attention", line]), facts],
@@ -62,11 +62,11 @@ function backlogOf(topics: readonly TopicResponse[]): Record<string, number> {
   return Object.fromEntries(backlogNames.map((name) => [name, sumOf(name)]));
 }
 
-async function readFindings(run: CommandContext): Promise<StatusFindings> {
+async function readFindings(run: CommandContext): Promise<CollectedServerState> {
   const { session, signal } = run;
-  const asked = { path: "/health/ready", signal, alsoTaken: 503 };
-  const readiness = await session.link.json<StatusFindings["readiness"]>(asked);
-  const ifTold = <Part>(part: Promise<Part>): Promise<Part | undefined> => {
+  const readinessRequest = { path: "/health/ready", signal, alsoTaken: 503 };
+  const readiness = await session.link.json<CollectedServerState["readiness"]>(readinessRequest);
+  const ifAvailable = <Part>(part: Promise<Part>): Promise<Part | undefined> => {
     return part.catch((error: unknown) => {
       const code = error instanceof ServerError ? error.status : 0;
       if (code === 403 || code === 429 || (code >= 500 && !readiness.ready)) return undefined;
@@ -74,15 +74,15 @@ async function readFindings(run: CommandContext): Promise<StatusFindings> {
     });
   };
   // Send one request first, so that a wrong password causes one failed login instead of eight.
-  const server = await ifTold(run.get<ServerStatus>(apiPath`server`));
+  const server = await ifAvailable(run.get<ServerStatus>(apiPath`server`));
   const [topics, groups, schedules, limits, errors, cluster, hooks] = await Promise.all([
-    ifTold(readTopics(run)),
-    ifTold(readGroups(run)),
-    ifTold(readSchedules(run)),
-    ifTold(readLimits(run)),
-    ifTold(readDeadLetterErrors(run)),
-    ifTold(run.get<Pick<StatusFindings, "nodes">>(apiPath`cluster`)),
-    ifTold(run.get<Pick<StatusFindings, "webhooks">>(apiPath`webhooks`)),
+    ifAvailable(readTopics(run)),
+    ifAvailable(readGroups(run)),
+    ifAvailable(readSchedules(run)),
+    ifAvailable(readLimits(run)),
+    ifAvailable(readDeadLetterErrors(run)),
+    ifAvailable(run.get<Pick<CollectedServerState, "nodes">>(apiPath`cluster`)),
+    ifAvailable(run.get<Pick<CollectedServerState, "webhooks">>(apiPath`webhooks`)),
   ]);
   const nodes = cluster?.nodes;
   const webhooks = hooks?.webhooks;
@@ -90,22 +90,25 @@ async function readFindings(run: CommandContext): Promise<StatusFindings> {
 }
 
 /** Prints the limits with the most rejections, followed by those closest to their maximum. */
-async function printNearest(run: CommandContext, limits: readonly LimitReport[]): Promise<void> {
+async function printTightestLimits(
+  run: CommandContext,
+  limits: readonly LimitReport[],
+): Promise<void> {
   if (limits.length === 0) return;
   const sorted = limits.toSorted(
     (a, b) => b.refused - a.refused || b.used / b.max - a.used / a.max,
   );
   await run.screen.print([""]);
-  await new Table(run, limitColumns).add(sorted.slice(0, LINES_MAX));
+  await new TablePrinter(run, limitColumns).add(sorted.slice(0, LINES_MAX));
 }
 
-function headlineOf({ groups }: StatusFindings, things: number): string {
+function headlineOf({ groups }: CollectedServerState, things: number): string {
   if (things > 0)
     return `${countWithNoun(things, "thing")} ${things === 1 ? "needs" : "need"} attention`;
   return groups === undefined ? "The server is ready" : "All is on time";
 }
 
-function factsOf({ server, topics, groups, schedules, limits = [] }: StatusFindings): Fact[] {
+function factsOf({ server, topics, groups, schedules, limits = [] }: CollectedServerState): Fact[] {
   const kinds = Object.entries({ topic: topics, group: groups, schedule: schedules });
   const refusals = limits.reduce((sum, { refused }) => sum + refused, 0);
   const counts = kinds.flatMap(([noun, all]) => (all ? [countWithNoun(all.length, noun)] : []));

@@ -4,7 +4,7 @@ import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
 import {
   countColumn,
   printList,
-  printOutcome,
+  printJsonOrSentence,
   tagsText,
   textColumn,
   timeColumn,
@@ -16,7 +16,7 @@ import type { Column } from "../table.ts";
 import type { ShellTimeZone } from "../zone.ts";
 
 /** The former name of /api/v1/tasks. The shell uses it because 0.2.0 servers have no other. */
-export const tasksPath = apiPath`jobs`;
+export const tasksApiPath = apiPath`jobs`;
 
 export const tasks: BuiltinAction = (run) => listTasks(run, "task");
 export const task: BuiltinAction = (run, given) => manageTask(run, given, "task");
@@ -40,7 +40,7 @@ function taskColumns(idColumn: string): readonly Column<TaskResponse>[] {
 }
 
 export async function readTasks(run: CommandContext): Promise<readonly TaskResponse[]> {
-  return (await run.get<{ jobs: TaskResponse[] }>(tasksPath)).jobs;
+  return (await run.get<{ jobs: TaskResponse[] }>(tasksApiPath)).jobs;
 }
 
 async function listTasks(run: CommandContext, idColumn: string): Promise<void> {
@@ -56,12 +56,16 @@ async function manageTask(
   const id = given.number("task") ?? 0;
   const action = given.text("action");
   if (action === undefined) {
-    const answer = await run.get<TaskResponse>(`${tasksPath}/${id}`);
+    const answer = await run.get<TaskResponse>(`${tasksApiPath}/${id}`);
     return printList(run, { pages: [[answer]], columns: taskColumns(idColumn), empty: "" });
   }
-  const answer = await run.post<TaskResponse>(`${tasksPath}/${id}/${action}`);
+  const answer = await run.post<TaskResponse>(`${tasksApiPath}/${id}/${action}`);
   const changed = countWithNoun(answer.matched, answer.action === "delete-keys" ? "key" : "event");
-  await printOutcome(run, answer, `Task ${id} is ${answer.state}, and has changed ${changed}`);
+  await printJsonOrSentence(
+    run,
+    answer,
+    `Task ${id} is ${answer.state}, and has changed ${changed}`,
+  );
 }
 
 /** Formats a task's time and filter in the shell's argument syntax. */

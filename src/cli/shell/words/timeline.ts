@@ -4,8 +4,8 @@ import { countColumn, printList, timeColumn } from "../columns.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { humanDuration } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
-import { pollUntilComplete, countingProgressText } from "../waiting.ts";
-import { timeRangeOf } from "./filter.ts";
+import { pollUntilComplete, stillCountingMessage } from "../waiting.ts";
+import { timeRangeFromArguments } from "./filter.ts";
 
 const BINS = 20;
 const BAR_WIDTH = 20;
@@ -49,7 +49,7 @@ export async function timeline(run: CommandContext, given: ParsedArguments): Pro
 }
 
 async function readBins(run: CommandContext, given: ParsedArguments): Promise<readonly Bin[]> {
-  const { from, to } = timeRangeOf(given);
+  const { from, to } = timeRangeFromArguments(given);
   const query = {
     topic: given.text("topic"),
     from,
@@ -63,7 +63,7 @@ async function readBins(run: CommandContext, given: ParsedArguments): Promise<re
     return pollUntilComplete(
       run,
       () => run.get<TimelinePage>(apiPath`timeline`, { ...query, ...more }),
-      countingProgressText,
+      stillCountingMessage,
     );
   };
   const first = await ask({});

@@ -4,15 +4,15 @@
  * on the screen with their age. With piped output, it takes two samples and prints the groups once.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Backlog, GroupResponse, TopicResponse } from "../responses.ts";
+import type { TopicBacklogStats, GroupResponse, TopicResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { printList } from "../columns.ts";
 import { usageError } from "../failures.ts";
 import { countWithNoun, humanDuration, timeText } from "../human-readable.ts";
 import type { TextStyle } from "../screen.ts";
 import { CommandContext } from "../session.ts";
-import { Table } from "../table.ts";
-import { isServerUnavailable, untilInterrupted } from "../waiting.ts";
+import { TablePrinter } from "../table.ts";
+import { isServerUnavailable, waitUntilDoneOrCtrlC } from "../waiting.ts";
 import { groupColumns } from "./group-health.ts";
 import type { GroupRow, GroupRates } from "./group-health.ts";
 import { readGroups, readTopics, topicColumns } from "./lists.ts";
@@ -38,7 +38,7 @@ export async function top(run: CommandContext, given: ParsedArguments): Promise<
   const topic = given.text("topic");
   const first = await takeSample(run, topic);
   if (run.screen.isInteractive && run.format === "table") {
-    return untilInterrupted(run, follow(run, first, { topic, everyMs }));
+    return waitUntilDoneOrCtrlC(run, follow(run, first, { topic, everyMs }));
   }
   await sleep(everyMs, undefined, { signal: run.signal });
   await printList<GroupRow>(run, {
@@ -107,19 +107,22 @@ function headOf(
 function bodyOf(run: CommandContext, last: Sample, before: Sample | undefined): Line[] {
   const sums = backlogText(last.topics);
   // Reserve six rows: the title, the totals, and a blank line and a header for each table.
-  const room = Math.max(2, run.screen.rows - 6);
-  const groups = rowsOf(last, before).slice(0, Math.max(room - last.topics.length, room >> 1));
-  const topics = last.topics.toSorted(byOldest).slice(0, room - groups.length);
+  const availableRows = Math.max(2, run.screen.rows - 6);
+  const groups = rowsOf(last, before).slice(
+    0,
+    Math.max(availableRows - last.topics.length, availableRows >> 1),
+  );
+  const topics = last.topics.toSorted(byOldest).slice(0, availableRows - groups.length);
   return [
     [
       `${countWithNoun(last.topics.length, "topic")}, ${countWithNoun(last.groups.length, "group")}: ${sums}`,
     ],
-    ...linesOf(new Table(run, groupColumns), groups),
-    ...linesOf(new Table(run, topicColumns), topics),
+    ...linesOf(new TablePrinter(run, groupColumns), groups),
+    ...linesOf(new TablePrinter(run, topicColumns), topics),
   ];
 }
 
-function linesOf<Row>(table: Table<Row>, rows: readonly Row[]): Line[] {
+function linesOf<Row>(table: TablePrinter<Row>, rows: readonly Row[]): Line[] {
   const lines = table.aligned(rows).map((line): Line => [line]);
   return rows.length === 0 ? [] : [[""], [table.header(), "bold"], ...lines];
 }
@@ -158,6 +161,6 @@ function keyOf({ topic, group }: GroupResponse): string {
   return JSON.stringify([topic, group]);
 }
 
-function byOldest(a: Backlog, b: Backlog): number {
+function byOldest(a: TopicBacklogStats, b: TopicBacklogStats): number {
   return (a.oldestDueAt ?? Number.MAX_VALUE) - (b.oldestDueAt ?? Number.MAX_VALUE);
 }

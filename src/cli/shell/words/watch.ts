@@ -2,17 +2,17 @@
  * Implements the `watch` command, which streams a topic or query until Ctrl-C, even across server
  * restarts.
  */
-import type { EventNoticeResponse, StatementResponse } from "../responses.ts";
+import type { EventLifecycleEntry, StatementResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { textColumn, timeColumn } from "../columns.ts";
 import { ConnectionError } from "../../connection-error.ts";
 import { ServerError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { countWithNoun } from "../human-readable.ts";
-import { parseJsonWithBigints, SeriesTables } from "../series-tables.ts";
+import { parseJsonWithBigints, SeriesTablePrinter } from "../series-tables.ts";
 import type { CommandContext } from "../session.ts";
-import { Table } from "../table.ts";
-import { withReconnect, untilInterrupted } from "../waiting.ts";
+import { TablePrinter } from "../table.ts";
+import { withReconnect, waitUntilDoneOrCtrlC } from "../waiting.ts";
 import { historyEntryText } from "./history-entry-text.ts";
 
 interface StreamItem extends StatementResponse {
@@ -22,7 +22,7 @@ interface StreamItem extends StatementResponse {
 
 export function watch(run: CommandContext, given: ParsedArguments): Promise<void> {
   const { query } = given;
-  return untilInterrupted(
+  return waitUntilDoneOrCtrlC(
     run,
     query === undefined ? watchTopic(run, given) : watchQuery(run, query),
   );
@@ -33,7 +33,7 @@ function watchTopic(run: CommandContext, given: ParsedArguments): Promise<void> 
   const { link, namespace } = session;
   const path = apiPath`topics/${given.required("topic")}/watch`;
   const limit = given.number("limit") ?? Infinity;
-  const table = new Table<EventNoticeResponse>(run, [
+  const table = new TablePrinter<EventLifecycleEntry>(run, [
     timeColumn("time", (note) => note.time),
     { ...textColumn("what", (note) => note.kind), widthMin: "acknowledged".length },
     { ...textColumn("id", (note) => note.id), widthMin: 12 },
@@ -51,12 +51,12 @@ function watchTopic(run: CommandContext, given: ParsedArguments): Promise<void> 
       const notes = lines
         .filter((line) => line.startsWith("data: "))
         .map((line) => {
-          return JSON.parse(line.slice("data: ".length)) as Partial<EventNoticeResponse>;
+          return JSON.parse(line.slice("data: ".length)) as Partial<EventLifecycleEntry>;
         });
       const skipped = notes.reduce((sum, note) => sum + (note.skipped ?? 0), 0);
       if (skipped > 0)
         screen.note(`${countWithNoun(skipped, "line")} omitted: the rate is too high`);
-      const whole = notes.filter((note): note is EventNoticeResponse => note.kind !== undefined);
+      const whole = notes.filter((note): note is EventLifecycleEntry => note.kind !== undefined);
       await table.add(whole.slice(0, limit - table.count));
       if (table.count >= limit) return;
     }
@@ -68,7 +68,7 @@ function watchTopic(run: CommandContext, given: ParsedArguments): Promise<void> 
 function watchQuery(run: CommandContext, q: string): Promise<void> {
   const { session, signal, screen } = run;
   const { link, database: db, policy: rp } = session;
-  const tables = new SeriesTables(run, { isStream: true });
+  const tables = new SeriesTablePrinter(run, { isStream: true });
   let token: string | undefined;
   return withReconnect(run, async (begun) => {
     const query = { db, rp, q, token, stream: "ndjson" };

@@ -10,7 +10,7 @@ import type { ParsedArguments } from "../arguments.ts";
 import {
   countColumn,
   printList,
-  printOutcome,
+  printJsonOrSentence,
   textColumn,
   formatOptional,
   timeColumn,
@@ -87,7 +87,7 @@ const stepColumns: readonly Column<WorkflowStep>[] = [
 
 export async function steps(run: CommandContext, given: ParsedArguments): Promise<void> {
   const found = await run.get<WorkflowRun>(runPath(given));
-  if (run.format === "json") return printOutcome(run, found, "");
+  if (run.format === "json") return printJsonOrSentence(run, found, "");
   if (run.format === "table") {
     const facts = factsOf(found, run.zone).filter(([, text]) => text !== "");
     await run.screen.print([escapeTerminalLine(`Run ${runText(found)}: ${found.state}`)], "bold");
@@ -120,13 +120,13 @@ export async function workflow(run: CommandContext, given: ParsedArguments): Pro
   if (action === "retry") {
     const answer = await run.post<{ retried: boolean }>(`${runPath(given)}/retry`);
     if (!answer.retried) throw new ServerError(`Run ${name} has not failed`, CONFLICT);
-    return printOutcome(run, answer, `Run ${name} continues at the failed step`);
+    return printJsonOrSentence(run, answer, `Run ${name} continues at the failed step`);
   }
   await run.confirm(`Run ${name} and its children will be cancelled.`);
   const answer = await run.post<{ cancelled: boolean }>(`${runPath(given)}/cancel`);
   if (!answer.cancelled)
     throw new ServerError(`Run ${name} does not exist, or has ended`, CONFLICT);
-  return printOutcome(run, answer, `Cancelled run ${name}`);
+  return printJsonOrSentence(run, answer, `Cancelled run ${name}`);
 }
 
 async function start(run: CommandContext, given: ParsedArguments): Promise<void> {
@@ -134,14 +134,14 @@ async function start(run: CommandContext, given: ParsedArguments): Promise<void>
   const body = { id: given.required("run"), input: await givenJson(run, given) };
   const answer = await run.post<{ started: boolean }>(runsPath(given), body);
   const text = answer.started ? `Started run ${name}` : `Run ${name} exists: nothing was started`;
-  await printOutcome(run, answer, text);
+  await printJsonOrSentence(run, answer, text);
 }
 
 export async function signal(run: CommandContext, given: ParsedArguments): Promise<void> {
   const body = { name: given.required("signal"), data: await givenJson(run, given) };
   const answer = await run.post<{ signalled: boolean }>(`${runPath(given)}/signal`, body);
   if (!answer.signalled) throw new ServerError(`Run ${givenRun(given)} has ended`, CONFLICT);
-  await printOutcome(run, answer, `Sent ${body.name} to run ${givenRun(given)}`);
+  await printJsonOrSentence(run, answer, `Sent ${body.name} to run ${givenRun(given)}`);
 }
 
 async function givenJson(run: CommandContext, given: ParsedArguments): Promise<unknown> {

@@ -2,7 +2,7 @@
  * Validates a binding when it is created, so that mistakes are reported before the first event
  * arrives.
  */
-import { invalidField, describeValidNames } from "../../../base/invalid-argument.ts";
+import { invalidFieldError, describeValidNames } from "../../../base/invalid-argument.ts";
 import { BsonDate, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { BindingUpdateSpec } from "../../../models/documents/bindings.ts";
@@ -73,8 +73,8 @@ function checkName(text: string, { place, isExpression }: ValueLocation): void {
   if (name === undefined && isExpression) return;
   if (hasFields === undefined) {
     const expected = `a field of $$event: ${describeValidNames(name ?? "", [...eventFields.keys()])}`;
-    throw invalidField(place, text, expected);
+    throw invalidFieldError(place, text, expected);
   }
   if (more === undefined || hasFields) return;
-  throw invalidField(place, text, `$$event.${name} without fields`);
+  throw invalidFieldError(place, text, `$$event.${name} without fields`);
 }

@@ -5,7 +5,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import {
   listBindings,
@@ -256,14 +256,14 @@ function bindingOf(request: BindingRequest, namespaceId: number, targetId: numbe
   const { name, topic, pattern, bucket, filter, update, user } = request;
   const bytes = Buffer.byteLength(name);
   if (bytes === 0 || bytes > NAME_BYTES_MAX) {
-    throw invalidField("name", name, `a name of 1 to ${NAME_BYTES_MAX} bytes`);
+    throw invalidFieldError("name", name, `a name of 1 to ${NAME_BYTES_MAX} bytes`);
   }
   const source = topic ?? pattern;
   if (source === undefined || source === "" || (topic !== undefined && pattern !== undefined)) {
-    throw invalidField("topic", topic, "either a topic or a pattern");
+    throw invalidFieldError("topic", topic, "either a topic or a pattern");
   }
   if (update === undefined && filter !== undefined) {
-    throw invalidField("update", undefined, "an update for the filter");
+    throw invalidFieldError("update", undefined, "an update for the filter");
   }
   const { isUpsert = false, isMulti = false } = request;
   const bound = update && { filter: filter ?? new Map(), update, isUpsert, isMulti };

@@ -1,5 +1,5 @@
 /** Reads the arguments of a bucket call from a BSON document, and checks their types. */
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -90,7 +90,7 @@ export class BucketCallArguments {
   #refusal(name: string, value: BsonValue | undefined, expected: string): Error {
     const shown = value === undefined ? undefined : showValue(value);
     const place = `bucket.${this.#operation}() ${this.#pathPrefix}${name}`;
-    return invalidArgument(place, shown, expected);
+    return invalidArgumentError(place, shown, expected);
   }
 }
 

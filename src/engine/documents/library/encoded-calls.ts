@@ -1,5 +1,5 @@
 /** Encodes the arguments of each bucket call as BSON, and decodes its reply. */
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import type { BucketScope } from "./bucket-api.ts";
 import type { AnyDocument } from "./document-types.ts";
 import type { BucketCallAlias, BucketCallName } from "./document-source.ts";
@@ -103,8 +103,8 @@ function checkOperators(call: string, update: object): void {
   if (names.length > 0 && wrong === undefined) return;
   const expected = 'operators, such as { $set: { name: "new" } }, or a pipeline';
   const place = `bucket.${call}() update`;
-  if (wrong === undefined) throw invalidArgument(place, update, expected);
-  throw invalidArgument(`${place}.${wrong}`, Reflect.get(update, wrong), expected);
+  if (wrong === undefined) throw invalidArgumentError(place, update, expected);
+  throw invalidArgumentError(`${place}.${wrong}`, Reflect.get(update, wrong), expected);
 }
 
 function checkReplacement(call: string, document: object): void {
@@ -112,5 +112,5 @@ function checkReplacement(call: string, document: object): void {
   if (operator === undefined) return;
   const value: unknown = Reflect.get(document, operator);
   const expected = "the fields of a document, and no operators";
-  throw invalidArgument(`bucket.${call}() document.${operator}`, value, expected);
+  throw invalidArgumentError(`bucket.${call}() document.${operator}`, value, expected);
 }

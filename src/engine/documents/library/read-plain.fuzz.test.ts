@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonDocuments } from "../../../../test/support/bson-values.ts";
-import { checkDocument } from "../../../bson/read.ts";
+import { validateBsonDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { readPlainObject } from "./read-plain.ts";
 import { encodeArguments } from "./write-plain.ts";
@@ -12,7 +12,7 @@ test("the result of readPlainObject() can always be encoded again", () => {
     fc.property(bsonDocuments(3), (document) => {
       const plain = readPlainObject(encodeDocument(document));
       const again = encodeArguments("f()", plain);
-      assert.equal(checkDocument(again), again.length);
+      assert.equal(validateBsonDocument(again), again.length);
       assert.deepEqual(readPlainObject(again), plain);
     }),
   );

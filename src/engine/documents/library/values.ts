@@ -2,7 +2,7 @@
  * The library's classes for BSON values that JavaScript has no type for. They extend the internal
  * classes that the query language uses.
  */
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { parseDecimal, printDecimal } from "../../../bson/decimal-text.ts";
 import { Decimal128 as BsonDecimal128, ObjectId as BsonObjectId } from "../../../bson/types.ts";
 
@@ -49,7 +49,7 @@ export class ObjectId extends BsonObjectId {
 function normalizeHex(given: unknown): string {
   const hex = typeof given === "string" ? given.toLowerCase() : "";
   if (hexPattern.test(hex)) return hex;
-  throw invalidArgument("ObjectId", given, "24 hexadecimal digits");
+  throw invalidArgumentError("ObjectId", given, "24 hexadecimal digits");
 }
 
 /** A decimal number of up to 34 digits: new Decimal128("12.50"). */
@@ -81,5 +81,5 @@ function decimalBytes(value: string | Uint8Array): Buffer {
   } else if (ArrayBuffer.isView(value) && value.byteLength === DECIMAL_BYTES) {
     return Buffer.from(value);
   }
-  throw invalidArgument("Decimal128", value, 'the text of a number, such as "12.50"');
+  throw invalidArgumentError("Decimal128", value, 'the text of a number, such as "12.50"');
 }

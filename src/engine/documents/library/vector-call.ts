@@ -1,5 +1,5 @@
 /** Implements the library's searchVectors() call and the defaults of vector indexes. */
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { bsonTypes, toBsonDouble } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { buildBsonDocument } from "../../../bson/write.ts";
@@ -24,11 +24,11 @@ export function runSearchVectorsCall(
   const count = options.amount("limit") ?? LIMIT;
   const vector = vectorOfValue(given);
   if (vector === undefined) {
-    throw invalidArgument("bucket.searchVectors() vector", given, "a list of numbers");
+    throw invalidArgumentError("bucket.searchVectors() vector", given, "a list of numbers");
   }
   if (count > VECTOR_RESULTS_MAX) {
     const expected = `at most ${VECTOR_RESULTS_MAX}`;
-    throw invalidArgument("bucket.searchVectors() options.limit", count, expected);
+    throw invalidArgumentError("bucket.searchVectors() options.limit", count, expected);
   }
   const found = documents.searchVectors(context, {
     ...request,

@@ -8,7 +8,7 @@
  * because omitting them would match more documents than intended, possibly all.
  */
 import { isInt64 } from "../../../base/bigints.ts";
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { BSON_DEPTH_MAX } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -173,7 +173,7 @@ class ArgumentsWriter {
    * undefined.
    */
   #refusal(name: string | undefined, value: unknown, expected: string): CronosError {
-    return invalidArgument(this.#pathOf(name), value, expected);
+    return invalidArgumentError(this.#pathOf(name), value, expected);
   }
 
   /**

@@ -9,7 +9,7 @@
  * Readers wait for drained(), so an entry is visible as soon as it is committed.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { keyU32, keyU48 } from "../../../base/key.ts";
+import { encodeKeyU32, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { outcomeOfFailedCall } from "../../../base/outcome.ts";
 import { outboxPrefix, prefixKeyRange } from "../../../models/series/catalog/rows.ts";
@@ -105,12 +105,12 @@ export class PointOutbox {
       throw new CronosError("OVERLOADED", "Too many points are waiting to be sent to a shard");
     }
     tx.atCommit((at) => {
-      const record = outboxPrefix + keyU48(this.#shard.nextIndex);
+      const record = outboxPrefix + encodeKeyU48(this.#shard.nextIndex);
       if (record !== this.#record) {
         this.#record = record;
         this.#sequence = 0;
       }
-      const key = record + keyU32(this.#sequence++);
+      const key = record + encodeKeyU32(this.#sequence++);
       const value = encodeOutboxEntry(entry);
       at.put(key, value);
       at.onApplied(() => this.#note(key, value.length));
@@ -180,7 +180,7 @@ export class PointOutbox {
     }
     const [last] = entries.at(-1) ?? [];
     if (last === undefined) return;
-    await deliver(entries, outboxPrefix + keyU48(shard.durableIndex + 1));
+    await deliver(entries, outboxPrefix + encodeKeyU48(shard.durableIndex + 1));
     this.#delivered = last;
     for (const { key, resolve } of this.#waiters) if (key <= last) resolve();
     this.#waiters = this.#waiters.filter(({ key }) => key > last);

@@ -6,7 +6,7 @@
  * holds a concurrency slot and memory. When other queries need those resources, the longest-idle
  * query is evicted.
  */
-import { Cancellation } from "../../../base/cancellation.ts";
+import { CancellationSource } from "../../../base/cancellation.ts";
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -111,7 +111,7 @@ export class QueryRegistry {
       const counts = `${this.#running.size}, ${concurrentMax}`;
       throw queryError("OVERLOADED", `max-concurrent-queries limit exceeded(${counts})`);
     }
-    const signal = new Cancellation();
+    const signal = new CancellationSource();
     const id = ++this.#lastId;
     const startedAt = this.#clock.monotonic();
     const abort = (reason: CronosError): void => {

@@ -2,7 +2,7 @@
  * Turns the statement of a continuous query into a plan: its schedule, the points that it reads,
  * and the function that computes its windows.
  */
-import { maxOf, minOf } from "../../../base/bigints.ts";
+import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { restartPeriodOf, windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
@@ -81,18 +81,18 @@ export function planContinuousQuery(
       catalog: parts.catalog,
       now: parts.now(),
     });
-    return minOf(firstWithout(select, interval, kept), known);
+    return minBigInt(firstWithout(select, interval, kept), known);
   };
   const run: ContinuousQueryPlan["run"] = async (wanted, { known, removals }) => {
     const span = groupsOver(interval, wanted, parts.now());
     if (span === undefined) return undefined;
     const first = firstWhole(known);
     const from = first === TIME_MIN ? first : windowOf(interval, first - 1n).end;
-    const open = { from, to: maxOf(span.to, windowOf(interval, known).start) };
+    const open = { from, to: maxBigInt(span.to, windowOf(interval, known).start) };
     // A query that reads its own results computes only the scheduled span, so that it cannot
     // trigger itself.
     const request = comesBackToIt()
-      ? { span, open: { from: maxOf(from, span.from), to: span.to }, known: TIME_MIN, removals }
+      ? { span, open: { from: maxBigInt(from, span.from), to: span.to }, known: TIME_MIN, removals }
       : { span, open, known, removals };
     const message = await computeContinuousWindows(select, request, { place, interval, parts });
     if (message === undefined) return undefined;

@@ -6,7 +6,7 @@
  * new points in its windows count as late. Those windows are recomputed LATE_RECOMPUTE_DELAY_MS
  * later, so that one run covers many late writes.
  */
-import { maxOf, minOf } from "../../../base/bigints.ts";
+import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -191,7 +191,8 @@ export class ContinuousResultUpdater {
         // continues after the computed windows, so use their end.
         let before =
           at === undefined ? upTo : latePointCutoff(plan.intervals, { ran: at, done: upTo });
-        if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
+        if (counted !== undefined && index <= counted.index)
+          before = minBigInt(before, counted.from);
         // Treat a deleted point in any computed window as late, because scheduled runs cannot find
         // groups that have lost all their points.
         const spans = findLateWindows(batch, plan, removal === undefined ? before : upTo);
@@ -318,6 +319,6 @@ export class ContinuousResultUpdater {
   #runState(query: ContinuousQueryId, known: bigint): ContinuousRunState {
     const { done = "" } = this.#options.definitions.get(query.databaseId, query.name) ?? {};
     const removals = this.#removals.of(continuousQueryKey(query));
-    return { known: done === "" ? known : maxOf(known, BigInt(done)), removals };
+    return { known: done === "" ? known : maxBigInt(known, BigInt(done)), removals };
   }
 }

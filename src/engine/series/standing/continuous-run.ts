@@ -9,7 +9,7 @@
  * reach it. So one host that returns after an hour does not cause that hour to be recomputed for
  * all hosts.
  */
-import { maxOf, minOf } from "../../../base/bigints.ts";
+import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { GroupNameAndTags } from "../../../influxql/result.ts";
 import { maxBridgedGapNs, windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
@@ -59,7 +59,7 @@ export async function computeContinuousWindows(
     return changedGroups(groups, { span: part, removals }, { place, parts });
   };
   const mayLose = canLose || removals.length > 0;
-  const own = { from: maxOf(span.from, open.from), to: span.to };
+  const own = { from: maxBigInt(span.from, open.from), to: span.to };
   const seams = windowDependenciesOf(select);
   if (seams === undefined) {
     if (own.from >= own.to) return undefined;
@@ -131,21 +131,21 @@ interface RingLimits {
 function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): Iterable<TimeSpan> {
   let { from: first, to: last } = span;
   for (const { start, end } of reached) {
-    first = minOf(first, start);
-    last = maxOf(last, end);
+    first = minBigInt(first, start);
+    last = maxBigInt(last, end);
   }
-  first = maxOf(first, open.from);
-  last = minOf(last, open.to);
+  first = maxBigInt(first, open.from);
+  last = minBigInt(last, open.to);
   let { from } = span;
-  let to = maxOf(span.to, open.from);
+  let to = maxBigInt(span.to, open.from);
   for (let count = 1n; from > first || to < last;) {
     const length = count * maxWindowLengthNs(interval);
-    const earlier = { from: windowOf(interval, maxOf(from - length, first)).start, to: from };
-    const later = { from: to, to: windowOf(interval, minOf(to + length, last) - 1n).end };
+    const earlier = { from: windowOf(interval, maxBigInt(from - length, first)).start, to: from };
+    const later = { from: to, to: windowOf(interval, minBigInt(to + length, last) - 1n).end };
     if (from > first) yield earlier;
     if (to < last) yield later;
     from = earlier.from;
     to = later.to;
-    count = minOf(count * RING_GROWTH, RING_WINDOWS_MAX);
+    count = minBigInt(count * RING_GROWTH, RING_WINDOWS_MAX);
   }
 }

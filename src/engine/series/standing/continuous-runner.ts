@@ -12,7 +12,7 @@
  * A run writes its results first and its row afterwards. If a crash interrupts it, the run is
  * repeated and overwrites the same points.
  */
-import { minOf } from "../../../base/bigints.ts";
+import { minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Timer } from "../../../ports/clock.ts";
@@ -218,10 +218,10 @@ export class ContinuousQueryRunner {
     }
     const { from: current } = alignToWindows(intervals, { from: now, to: now + 1n });
     const span = timeSpanOfRun(intervals, now) ?? { from: current, to: current };
-    if (done !== "") return { from: minOf(BigInt(done), span.from), to: span.to };
+    if (done !== "") return { from: minBigInt(BigInt(done), span.from), to: span.to };
     const first = (await plan.firstPast()) ?? span.from;
     const { from } = alignToWindows(intervals, { from: first, to: first + 1n });
-    return { from: minOf(from, span.from), to: span.to };
+    return { from: minBigInt(from, span.from), to: span.to };
   }
 }
 

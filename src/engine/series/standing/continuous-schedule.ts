@@ -7,7 +7,7 @@
  * default: the longer of `interval` and `every`).
  */
 import { must } from "../../../base/assert.ts";
-import { floorRemainder, maxOf, minOf } from "../../../base/bigints.ts";
+import { floorRemainder, maxBigInt, minBigInt } from "../../../base/bigints.ts";
 
 /**
  * The intervals of a continuous query in nanoseconds. `every` and `for` are 0 if the statement
@@ -103,7 +103,10 @@ export function mergeTimeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
 export function enclosingTimeSpan(times: Iterable<bigint>): TimeSpan {
   let span: TimeSpan | undefined;
   for (const time of times) {
-    span = { from: minOf(span?.from ?? time, time), to: maxOf(span?.to ?? time, time + 1n) };
+    span = {
+      from: minBigInt(span?.from ?? time, time),
+      to: maxBigInt(span?.to ?? time, time + 1n),
+    };
   }
   return must(span);
 }

@@ -7,7 +7,7 @@
  * superset of the matches, so the filter is checked on the documents unless `isCovered` is set.
  */
 import type { Key } from "../../../base/key.ts";
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
@@ -34,7 +34,7 @@ import {
  * each index entry instead.
  */
 const RANGES_MAX = 1_000;
-/** The planning cost of an access path in `workMeter` units, excluding its ranges. */
+/** The planning cost of an access path in `cpuWorkMeter` units, excluding its ranges. */
 const PATH_WORK = 150;
 
 /** A condition on one field of each entry. */
@@ -152,7 +152,7 @@ function pathWithin(
   wanted: QueryRequirements,
 ): AccessPath {
   const { conditions, sort, collation, hasLongIds } = wanted;
-  countWork(PATH_WORK + conditions.all.length);
+  countCpuWork(PATH_WORK + conditions.all.length);
   const fields = rules === undefined ? [idField] : [...rules.index.fields, idField];
   const hasLongKeys = rules === undefined ? hasLongIds : rules.index.hasLongKeys;
   const bytesMax = rules === undefined ? ID_KEY_KEPT_PREFIX_BYTES : INDEX_KEY_KEPT_PREFIX_BYTES;
@@ -216,7 +216,7 @@ function rangesOf(
     const own = field.isDescending ? toDescendingRanges(keys) : keys.ranges;
     const count = ranges.length * own.length;
     if (count > Math.max(RANGES_MAX, ranges.length, own.length)) break;
-    countWork(WORK_UNITS_PER_RANGE * count);
+    countCpuWork(WORK_UNITS_PER_RANGE * count);
     ranges = boundFields++ === 0 ? own : combine(ranges, own);
     if (!keys.arePoints) return { ranges, boundFields, pointFields: boundFields - 1 };
   }

@@ -3,7 +3,7 @@
  * index definitions. There are no statistics: if several sources remain, competing-sources.ts finds
  * the best source while the query runs.
  */
-import { orderedKey } from "../../../bson/ordered-key.ts";
+import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
@@ -59,7 +59,7 @@ export function choosePlan(request: PlanRequest): Plan {
   const { bucket, filter, collation, hint, context } = request;
   const id = hint === undefined ? idIn(filter, collation !== undefined) : undefined;
   if (id !== undefined && !isLargeValue(id)) {
-    const idKey = shortenKey(orderedKey(id), ID_KEY_BYTES_MAX);
+    const idKey = shortenKey(encodeOrderedKey(id), ID_KEY_BYTES_MAX);
     return { read: { kind: "document", idKey }, isSorted: true };
   }
   const conditions = conditionsOf(filter, { context });

@@ -4,7 +4,7 @@
  * field.
  */
 import type { Key } from "../../../base/key.ts";
-import { invertedKey, typeClasses } from "../../../bson/ordered-key.ts";
+import { toDescendingKey, typeSortRanks } from "../../../bson/ordered-key.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { valuesAt } from "../../../mql/values-at.ts";
 import { compiledBucketOf } from "../bucket-rules.ts";
@@ -93,10 +93,10 @@ function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key
   const starts = entryFieldOffsets(row, path);
   const { path: field = "", isDescending = false } = path.fields[at] ?? {};
   const first = row.charAt(starts[at] as number);
-  const typeClass = (isDescending ? invertedKey(first) : first).charCodeAt(0);
+  const typeClass = (isDescending ? toDescendingKey(first) : first).charCodeAt(0);
   // For a null or undefined key, check that the document really has a value, because a missing
   // field and an empty array have the same keys.
-  const isAmbiguous = typeClass === typeClasses.null || typeClass === typeClasses.undefined;
+  const isAmbiguous = typeClass === typeSortRanks.null || typeClass === typeSortRanks.undefined;
   if (isAmbiguous && valuesAt(document, field).length === 0) return undefined;
   return prefixEnd(row.slice(0, starts[at + 1]));
 }

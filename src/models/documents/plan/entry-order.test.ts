@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../../test/support/documents-fixture.ts";
-import { invertedKey, orderedKey } from "../../../bson/ordered-key.ts";
+import { toDescendingKey, encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { scanDirectionForSort, documentSortKey } from "./entry-order.ts";
 
 test("scanDirectionForSort() skips fields with a single value, and needs one direction", () => {
@@ -28,7 +28,7 @@ test("documentSortKey() joins the keys of the fields, unless there is an array o
     { path: "a.b", isDescending: true },
     { path: "c", isDescending: false },
   ];
-  const expected = invertedKey(orderedKey(5)) + orderedKey(null);
+  const expected = toDescendingKey(encodeOrderedKey(5)) + encodeOrderedKey(null);
   assert.equal(documentSortKey(encodeObject({ a: { b: 5 } }), sort), expected);
   assert.equal(documentSortKey(encodeObject({ a: [{ b: 5 }] }), sort), undefined);
 });

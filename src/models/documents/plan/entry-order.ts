@@ -3,7 +3,7 @@
  * counts as the last field of the index.
  */
 import type { Key } from "../../../base/key.ts";
-import { invertedKey, missingValueKey, orderedKeyOfRaw } from "../../../bson/ordered-key.ts";
+import { toDescendingKey, missingValueKey, orderedKeyOfRaw } from "../../../bson/ordered-key.ts";
 import { findElement } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
@@ -77,7 +77,7 @@ export function documentSortKey(document: Buffer, sort: readonly SortField[]): K
   for (const { path, isDescending } of sort) {
     const key = scalarKeyAt(document, path);
     if (key === undefined) return undefined;
-    sortKey += isDescending ? invertedKey(key) : key;
+    sortKey += isDescending ? toDescendingKey(key) : key;
     if (path === "_id") break;
   }
   return sortKey;

@@ -5,7 +5,7 @@
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { compareValues } from "../../../bson/compare.ts";
-import { typeClassOf, typeClasses } from "../../../bson/ordered-key.ts";
+import { typeSortRankOf, typeSortRanks } from "../../../bson/ordered-key.ts";
 import { bsonTypes, isArray, isDocument, bsonTypeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../../mql/expression/compile-expression.ts";
@@ -51,15 +51,15 @@ function comparison(path: string, operator: CompareOperator, value: BsonValue): 
   const ownClass: FilterNode = { kind: "compare", path, operator, value };
   if (operator === "eq") return ownClass;
   const isAbove = operator === "gt" || operator === "gte";
-  const typeClass = typeClassOf(bsonTypeOf(value));
+  const typeClass = typeSortRankOf(bsonTypeOf(value));
   const types = Object.values(bsonTypes).filter((type) => {
-    return isAbove ? typeClassOf(type) > typeClass : typeClassOf(type) < typeClass;
+    return isAbove ? typeSortRankOf(type) > typeClass : typeSortRankOf(type) < typeClass;
   });
   const filters: FilterNode[] = [ownClass, { kind: "type", path, types: new Set(types) }];
   // For "less than", also select missing values and NaN. In expressions, a missing value is below
   // null, and NaN is the smallest number.
   if (!isAbove) filters.push({ kind: "compare", path, operator: "eq", value: null });
-  if (typeClass === typeClasses.number) {
+  if (typeClass === typeSortRanks.number) {
     if (compareValues(value, Number.NaN) === 0) return anything;
     if (!isAbove) filters.push({ kind: "compare", path, operator: "eq", value: Number.NaN });
   }

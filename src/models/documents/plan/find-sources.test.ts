@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { numberedDocuments } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 import { openPlannerFixture } from "../../../../test/support/planned-bucket.ts";
-import { workMeter } from "../../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { parseFilter } from "../../../mql/filter/parse-filter.ts";
 import { choosePlan } from "./choose-plan.ts";
 
@@ -34,9 +34,9 @@ test("planning a huge filter takes bounded work, and the result is still correct
   ];
   for (const given of filters) {
     const filter = parseFilter(documentOf(given));
-    const before = workMeter.done;
+    const before = cpuWorkMeter.done;
     choosePlan({ bucket, filter, collation: undefined });
-    assert.ok(workMeter.done - before < 1_500_000);
+    assert.ok(cpuWorkMeter.done - before < 1_500_000);
     assert.deepEqual(await ids(given), [2]);
   }
 });

@@ -1,7 +1,7 @@
 /**
  * Finds the possible sources of candidate documents for a filter: index scans, and unions for $or.
  */
-import { workMeter } from "../../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import { compiledBucketOf } from "../bucket-rules.ts";
 import type { CompiledIndex } from "../bucket-rules.ts";
@@ -30,7 +30,7 @@ export class SourceFinder {
   readonly #indexes: readonly CompiledIndex[];
   readonly #searches: readonly CompiledIndex[];
   readonly #context: QueryContext | undefined;
-  readonly #stopAt = workMeter.done + WORK_MAX;
+  readonly #stopAt = cpuWorkMeter.done + WORK_MAX;
 
   constructor(bucket: Bucket, context: QueryContext | undefined) {
     this.#indexes = compiledBucketOf(bucket).indexes;
@@ -84,7 +84,7 @@ export class SourceFinder {
     const outer = wanted.conditions;
     const found: (readonly CandidateSource[])[] = [];
     for (const branch of branches) {
-      if (++workMeter.done > this.#stopAt) return [];
+      if (++cpuWorkMeter.done > this.#stopAt) return [];
       const own = conditionsOf(branch, { context: this.#context, element });
       const conditions: Conditions = {
         all: [...own.all, ...outer.all],

@@ -1,7 +1,7 @@
 /** Decides whether a partial index contains every document that a query can match. */
 import { getOrCreate } from "../../../base/maps.ts";
 import { areEqual, compareValues } from "../../../bson/compare.ts";
-import { typeClassOf, typeClasses } from "../../../bson/ordered-key.ts";
+import { typeSortRankOf, typeSortRanks } from "../../../bson/ordered-key.ts";
 import { bsonTypes, isDocument, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
@@ -75,10 +75,10 @@ function branchesOf(node: FilterNode): readonly FilterNode[] | undefined {
 function hasType(given: FilterNode, types: ReadonlySet<number>): boolean {
   if (given.kind === "type") return [...given.types].every((type) => types.has(type));
   if (given.kind !== "compare") return false;
-  const typeClass = typeClassOf(bsonTypeOf(given.value));
-  if (typeClass <= typeClasses.null || typeClass === typeClasses.maxKey) return false;
+  const typeClass = typeSortRankOf(bsonTypeOf(given.value));
+  if (typeClass <= typeSortRanks.null || typeClass === typeSortRanks.maxKey) return false;
   return Object.values(bsonTypes).every((type) => {
-    return typeClassOf(type) !== typeClass || types.has(type);
+    return typeSortRankOf(type) !== typeClass || types.has(type);
   });
 }
 
@@ -87,7 +87,7 @@ type Compare = Extract<FilterNode, { kind: "compare" }>;
 /** Returns whether `x <operator> value` implies that x satisfies the `wanted` comparison. */
 function isIn(value: BsonValue, operator: Compare["operator"], wanted: Compare): boolean {
   if (isDocument(value) || Array.isArray(value)) return false;
-  if (typeClassOf(bsonTypeOf(value)) !== typeClassOf(bsonTypeOf(wanted.value))) return false;
+  if (typeSortRankOf(bsonTypeOf(value)) !== typeSortRankOf(bsonTypeOf(wanted.value))) return false;
   const order = compareValues(value, wanted.value);
   // Return false if only one value is NaN. NaN sorts below all numbers, but no comparison with
   // another number matches it.

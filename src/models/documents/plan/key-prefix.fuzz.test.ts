@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonValues } from "../../../../test/support/bson-values.ts";
-import { orderedKey } from "../../../bson/ordered-key.ts";
+import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { keyPrefix } from "./key-prefix.ts";
 
-test("keyPrefix() is the beginning of orderedKey()", () => {
+test("keyPrefix() is the beginning of encodeOrderedKey()", () => {
   fc.assert(
     fc.property(bsonValues(), fc.integer({ min: 1, max: 60 }), (value, length) => {
       for (const each of [
@@ -16,7 +16,7 @@ test("keyPrefix() is the beginning of orderedKey()", () => {
           ["b", [value]],
         ]),
       ]) {
-        assert.equal(keyPrefix(each, length), orderedKey(each).slice(0, length));
+        assert.equal(keyPrefix(each, length), encodeOrderedKey(each).slice(0, length));
       }
     }),
   );

@@ -4,13 +4,20 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { isDocumentOrArray } from "../../../bson/compare.ts";
-import { orderedKeyOfField, orderedKeyOfContainer, orderedKey } from "../../../bson/ordered-key.ts";
+import {
+  orderedKeyOfField,
+  orderedKeyOfContainer,
+  encodeOrderedKey,
+} from "../../../bson/ordered-key.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 
-/** Returns orderedKey(value).slice(0, length) without computing the whole key. */
+/** Returns encodeOrderedKey(value).slice(0, length) without computing the whole key. */
 export function keyPrefix(value: BsonValue, length: number): Key {
   if (!isDocumentOrArray(value)) {
-    return orderedKey(typeof value === "string" ? value.slice(0, length) : value).slice(0, length);
+    return encodeOrderedKey(typeof value === "string" ? value.slice(0, length) : value).slice(
+      0,
+      length,
+    );
   }
   let parts = "";
   for (const [name, each] of value.entries()) {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { documentOf, encodeObject } from "../../../../test/support/documents-fixture.ts";
-import { workMeter } from "../../../base/work-meter.ts";
-import { invertedKey, orderedKey } from "../../../bson/ordered-key.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
+import { toDescendingKey, encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, BsonRegex, maxKey, minKey, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
@@ -42,11 +42,14 @@ test("keyRangesOf() includes all matching values, and exact ranges include no ot
       if (found === undefined) continue;
       for (const other of values) {
         const isMatch = filter.matches(encodeObject({ f: other }));
-        const isFound = isIn(orderedKey(other), found.ranges);
+        const isFound = isIn(encodeOrderedKey(other), found.ranges);
         const shown = `${operator} ${String(value)} for ${String(other)}`;
         if (isMatch) assert.ok(isFound, shown);
         else if (found.isExact) assert.ok(!isFound, shown);
-        const isInOther = isIn(invertedKey(orderedKey(other)), invertRanges(found.ranges));
+        const isInOther = isIn(
+          toDescendingKey(encodeOrderedKey(other)),
+          invertRanges(found.ranges),
+        );
         assert.equal(isInOther, isFound, `${shown} in the opposite order`);
         looked++;
       }
@@ -79,10 +82,10 @@ test("mergeRanges() and intersectKeyRanges() compute the union and the intersect
 
 test("keyRangesOf() reads only the beginning of a large value", () => {
   const value = documentOf({ list: Array.from({ length: 20_000 }, (_, at) => at) });
-  const before = workMeter.done;
+  const before = cpuWorkMeter.done;
   const keys = keyRangesOf({ kind: "compare", path: "a", operator: "eq", value });
-  assert.ok(workMeter.done - before < 1_000);
-  assert.ok(keys?.isExact === false && isIn(orderedKey(value), keys.ranges));
+  assert.ok(cpuWorkMeter.done - before < 1_000);
+  assert.ok(keys?.isExact === false && isIn(encodeOrderedKey(value), keys.ranges));
 });
 
 test("keyRangesOf() gives up on a $in whose keys take too long to encode", () => {

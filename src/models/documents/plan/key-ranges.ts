@@ -3,14 +3,14 @@
  * matching document has a key in the ranges. The converse holds only if the ranges are exact.
  */
 import type { Key } from "../../../base/key.ts";
-import { compareKeys, keyAfterPrefix, encodeKeyBytes, keyU8 } from "../../../base/key.ts";
-import { countWork } from "../../../base/work-meter.ts";
+import { compareKeys, keyAfterPrefix, encodeKeyBytes, encodeKeyU8 } from "../../../base/key.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import {
-  typeClassOf,
-  invertedKey,
+  typeSortRankOf,
+  toDescendingKey,
   missingValueKey,
-  orderedKey,
-  typeClasses,
+  encodeOrderedKey,
+  typeSortRanks,
 } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, bsonTypeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonRegex, BsonValue } from "../../../bson/types.ts";
@@ -50,12 +50,12 @@ export interface IndexFieldTraits {
 const POINTS_MAX = 50_000;
 /** The maximum total key length of collated strings, arrays and documents, which encode slowly. */
 const SLOW_KEYS_LENGTH_MAX = 1_048_576;
-/** The cost of creating and sorting one range, in `workMeter` units. */
+/** The cost of creating and sorting one range, in `cpuWorkMeter` units. */
 export const WORK_UNITS_PER_RANGE = 20;
 
-const undefinedKey = orderedKey(undefinedValue);
-const nanKey = orderedKey(Number.NaN);
-const allKeys: RowRange = { start: keyU8(1), end: keyU8(typeClasses.maxKey + 1) };
+const undefinedKey = encodeOrderedKey(undefinedValue);
+const nanKey = encodeOrderedKey(Number.NaN);
+const allKeys: RowRange = { start: encodeKeyU8(1), end: encodeKeyU8(typeSortRanks.maxKey + 1) };
 
 /** Returns the smallest key that is greater than every key with the prefix `key`. */
 export function prefixEnd(key: Key): Key {
@@ -85,9 +85,9 @@ export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): Key
     case "regex":
       return regexRanges(node.regex, field);
     case "type":
-      return classRanges([...node.types].map(typeClassOf), field);
+      return classRanges([...node.types].map(typeSortRankOf), field);
     case "mod":
-      return classRanges([typeClasses.number], field);
+      return classRanges([typeSortRanks.number], field);
     case "not":
       return negatedRanges(node.filter, field);
     case "or":
@@ -105,13 +105,13 @@ export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): Key
 
 function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRanges | undefined {
   const { collation, skipsText = false, isScalar = false } = field;
-  countWork(WORK_UNITS_PER_RANGE * values.length);
+  countCpuWork(WORK_UNITS_PER_RANGE * values.length);
   const keys = new Set<Key>();
   let isExact = true;
   let arePoints = true;
   let slowLength = 0;
   const keyOf = (value: BsonValue): Key => {
-    if (!isSlowToCompare(value)) return orderedKey(value);
+    if (!isSlowToCompare(value)) return encodeOrderedKey(value);
     arePoints = false;
     return keyPrefix(value, INDEX_KEY_BYTES_MAX);
   };
@@ -124,7 +124,7 @@ function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRan
       if (value.length > FOLDED_LENGTH_MAX) return undefined;
       checkCombiningMarks(value);
       slowLength += value.length;
-      keys.add(orderedKey(collation.foldText(value)));
+      keys.add(encodeOrderedKey(collation.foldText(value)));
       isExact = false;
       continue;
     }
@@ -211,19 +211,19 @@ function rangeOf(
   value: BsonValue,
   field: IndexFieldTraits,
 ): KeyRanges | undefined {
-  const typeClass = typeClassOf(bsonTypeOf(value));
-  const isEdge = typeClass === typeClasses.minKey || typeClass === typeClasses.maxKey;
-  const isOrdered = !isArray(value) && !isEdge && typeClass !== typeClasses.undefined;
+  const typeClass = typeSortRankOf(bsonTypeOf(value));
+  const isEdge = typeClass === typeSortRanks.minKey || typeClass === typeSortRanks.maxKey;
+  const isOrdered = !isArray(value) && !isEdge && typeClass !== typeSortRanks.undefined;
   // Give up if the value has no usable order or a collation affects it, because index keys do not
   // sort in collation order.
   if (!isOrdered || (isCollated(field) && !isCollationIndependent(value))) return undefined;
   const isInclusive = operator === "gte" || operator === "lte";
   if (value === null) return isInclusive ? pointsOf([null], field) : never;
-  const key = orderedKey(value);
+  const key = encodeOrderedKey(value);
   if (key === nanKey) return isInclusive ? pointsOf([value], field) : never;
-  const isNumber = typeClass === typeClasses.number;
-  const first = isNumber ? prefixEnd(nanKey) : keyU8(typeClass);
-  const last = keyU8(typeClass + 1);
+  const isNumber = typeClass === typeSortRanks.number;
+  const first = isNumber ? prefixEnd(nanKey) : encodeKeyU8(typeClass);
+  const last = encodeKeyU8(typeClass + 1);
   const range = {
     gt: { start: prefixEnd(key), end: last },
     gte: { start: key, end: last },
@@ -251,8 +251,8 @@ function regexRanges(regex: BsonRegex, field: IndexFieldTraits): KeyRanges | und
     0,
     -2,
   );
-  const start = keyU8(typeClasses.string) + text;
-  const expressions = point(keyU8(typeClasses.regex));
+  const start = encodeKeyU8(typeSortRanks.string) + text;
+  const expressions = point(encodeKeyU8(typeSortRanks.regex));
   return { ranges: [point(start), expressions], arePoints: false, isExact: false };
 }
 
@@ -280,9 +280,10 @@ function literalStart({ pattern, options }: BsonRegex): string {
 function classRanges(classes: readonly number[], field: IndexFieldTraits): KeyRanges | undefined {
   // Give up on the types array and undefined if the field can have arrays, because an array is
   // indexed by its elements, and an empty array as undefined.
-  const hasArrays = classes.includes(typeClasses.array) || classes.includes(typeClasses.undefined);
+  const hasArrays =
+    classes.includes(typeSortRanks.array) || classes.includes(typeSortRanks.undefined);
   if (hasArrays && field.isScalar !== true) return undefined;
-  const ranges = classes.map((each) => point(keyU8(each)));
+  const ranges = classes.map((each) => point(encodeKeyU8(each)));
   return { ranges: mergeRanges(ranges), arePoints: false, isExact: false };
 }
 
@@ -311,8 +312,8 @@ export function intersectKeyRanges(a: KeyRanges, b: KeyRanges): KeyRanges {
 export function invertRanges(ranges: readonly RowRange[]): readonly RowRange[] {
   return ranges
     .map(({ start, end }) => ({
-      start: prefixEnd(invertedKey(end)),
-      end: prefixEnd(invertedKey(start)),
+      start: prefixEnd(toDescendingKey(end)),
+      end: prefixEnd(toDescendingKey(start)),
     }))
     .toReversed();
 }
@@ -323,5 +324,5 @@ export function invertRanges(ranges: readonly RowRange[]): readonly RowRange[] {
  */
 export function toDescendingRanges({ ranges, arePoints }: KeyRanges): readonly RowRange[] {
   if (!arePoints) return invertRanges(ranges);
-  return ranges.map(({ start }) => point(invertedKey(start))).toReversed();
+  return ranges.map(({ start }) => point(toDescendingKey(start))).toReversed();
 }

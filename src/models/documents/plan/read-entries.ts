@@ -1,7 +1,7 @@
 /** Scans the index entries of an access path, seeking past entries that cannot match. */
 import type { Key } from "../../../base/key.ts";
 import { partitionPoint } from "../../../base/partition-point.ts";
-import { invertedKey } from "../../../bson/ordered-key.ts";
+import { toDescendingKey } from "../../../bson/ordered-key.ts";
 import { endOfOrderedKey } from "../../../bson/split-key.ts";
 import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
 import { documentRowPrefix, indexEntryPrefix, ROW_PREFIX_BYTES, idKeyOffset } from "../rows.ts";
@@ -123,7 +123,7 @@ function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
     const key = row.slice(from, endOfOrderedKey(row, from, isDescending));
     const next = nextRange(key, each, order === "reverse");
     if (next === true) {
-      if (each.test?.(isDescending ? invertedKey(key) : key) !== false) continue;
+      if (each.test?.(isDescending ? toDescendingKey(key) : key) !== false) continue;
       // Seek past all entries with this field value, because they all fail the same test.
       const rejected = row.slice(0, from + key.length);
       return order === "reverse" ? rejected : prefixEnd(rejected);
@@ -166,7 +166,7 @@ function sortKeyOf(row: Key, path: AccessPath): Key | undefined {
   let sortKey = "";
   for (const { at, isOpposite } of sortParts) {
     const key = row.slice(starts[at], starts[at + 1]);
-    sortKey += isOpposite ? invertedKey(key) : key;
+    sortKey += isOpposite ? toDescendingKey(key) : key;
   }
   return sortKey;
 }

@@ -5,7 +5,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import { countWorkForBytes } from "../../../base/work-meter.ts";
+import { countCpuWorkForBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import {
   tryWithoutYielding,
@@ -93,7 +93,7 @@ export function fetchIfMatching(
   const value = view.get(documentRowPrefix(bucketId) + idKey);
   if (value === undefined) return none;
   counts.documents++;
-  countWorkForBytes(value.length);
+  countCpuWorkForBytes(value.length);
   const document = asBuffer(value);
   const isMatch = filter === undefined || tryWithoutYielding(filter.matches, document);
   if (isMatch === unfinished) return ifMatching(document, must(filter));
@@ -124,7 +124,7 @@ function* throughDocuments(path: AccessPath, scan: ScanContext): Steps<Buffer> {
   let isPauseDue = false;
   const where = (value: Uint8Array): boolean => {
     counts.documents++;
-    countWorkForBytes(value.length);
+    countCpuWorkForBytes(value.length);
     const isMatch = filter === undefined || tryWithoutYielding(filter.matches, asBuffer(value));
     isPauseDue = ++steps % ROWS_PER_YIELD === 0 || shouldYieldToEventLoop();
     outcome = isMatch !== false || isPauseDue ? isMatch : undefined;

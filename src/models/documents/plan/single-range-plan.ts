@@ -6,7 +6,7 @@
  * All documents in the range match, each has one entry there, and results are in index order.
  */
 import type { Key } from "../../../base/key.ts";
-import { orderedKey } from "../../../bson/ordered-key.ts";
+import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
@@ -126,7 +126,7 @@ function byId(
 /** Returns the key range that is exactly equivalent to the condition, if there is one. */
 function rangeIn(condition: BsonValue, bytesMax: number): RowRange | undefined {
   if (isPlain(condition)) {
-    const start = orderedKey(condition);
+    const start = encodeOrderedKey(condition);
     return start.length > bytesMax ? undefined : { start, end: prefixEnd(start) };
   }
   if (!isDocument(condition)) return undefined;

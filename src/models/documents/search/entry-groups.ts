@@ -10,8 +10,8 @@
  *                 collision only costs time
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32 } from "../../../base/key.ts";
-import { missingValueKey, orderedKey, orderedKeyOfRaw } from "../../../bson/ordered-key.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
+import { missingValueKey, encodeOrderedKey, orderedKeyOfRaw } from "../../../bson/ordered-key.ts";
 import { findElement } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -54,7 +54,7 @@ export class PrefixFieldGroups {
     for (const path of this.#paths) {
       const values = valuesFor(path, conditions);
       if (values === undefined || keys.length * values.length > GROUPS_MAX) return undefined;
-      keys = keys.flatMap((key) => values.map((value) => key + orderedKey(value)));
+      keys = keys.flatMap((key) => values.map((value) => key + encodeOrderedKey(value)));
     }
     return [IRREGULAR_GROUP, ...new Set(keys.map(hashedGroup))];
   }
@@ -98,5 +98,5 @@ function isCollated(value: BsonValue): boolean {
 function hashedGroup(key: Key): Key {
   let hash = 0x81_1c_9d_c5;
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x1_00_01_93);
-  return HASHED_GROUP + keyU32(hash >>> 0);
+  return HASHED_GROUP + encodeKeyU32(hash >>> 0);
 }

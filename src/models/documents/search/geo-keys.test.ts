@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentsDatabase, hasMongoCode } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 import { islandRings, polygon } from "../../../../test/support/large-shapes.ts";
-import { workMeter } from "../../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 
 const square = (size: number) => {
   return {
@@ -53,9 +53,9 @@ test("a document with many shapes is indexed with little work, and found", async
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ at: "2dsphere" }) }]);
   const rings = islandRings(500);
-  const before = workMeter.done;
+  const before = cpuWorkMeter.done;
   await insert({ at: rings.map((ring) => polygon(ring)) });
-  assert.ok(workMeter.done - before < 2_000_000, `${workMeter.done - before} units`);
+  assert.ok(cpuWorkMeter.done - before < 2_000_000, `${cpuWorkMeter.done - before} units`);
   const $geometry = { type: "Point", coordinates: rings.at(-1)?.[0] };
   assert.equal((await find({ at: { $geoIntersects: { $geometry } } })).length, 1);
   await engine.close();

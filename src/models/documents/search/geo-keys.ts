@@ -8,7 +8,7 @@
  * `ALL_DOCUMENTS_GROUP`.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32, keyU8 } from "../../../base/key.ts";
+import { encodeKeyU32, encodeKeyU8 } from "../../../base/key.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { CELLS_PER_DOCUMENT_MAX } from "../../../mql/filter/geo/cell-space.ts";
 import type { CellId, CellSpace } from "../../../mql/filter/geo/cell-space.ts";
@@ -56,7 +56,7 @@ export class GeoKeyExtractor {
     this.fields = fields.map(({ path, kind }, at) => {
       const space =
         kind === "2d" ? new PlaneCells(coordinateRangeOf2dIndex(index.others)) : new SphereCells();
-      return { path, kind, space, head: keyU8(at), placesOf: createLocationFinder(path) };
+      return { path, kind, space, head: encodeKeyU8(at), placesOf: createLocationFinder(path) };
     });
     const prefix = fields[0]?.prefix ?? [];
     this.#groups = new PrefixFieldGroups(prefix);
@@ -131,7 +131,7 @@ function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly Cell
 }
 
 export function cellKey(cell: CellId): Key {
-  return keyU32(Number(cell >> 32n)) + keyU32(Number(BigInt.asUintN(32, cell)));
+  return encodeKeyU32(Number(cell >> 32n)) + encodeKeyU32(Number(BigInt.asUintN(32, cell)));
 }
 
 /** Returns the key range of the cell itself, excluding its descendants. */

@@ -14,7 +14,7 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
-import { countWorkForBytes } from "../../../base/work-meter.ts";
+import { countCpuWorkForBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import type { Steps, Pausable } from "../../../mql/steps.ts";
 import { decodeFloat32s } from "../../../mql/vector-value.ts";
@@ -71,7 +71,7 @@ export function* searchVectors(view: ReadView, search: VectorSearch): Steps<Vect
   if (search.count === 0) return;
   for (const { score, item } of yield* bestIds(view, search)) {
     const document = documentAt(view, search.bucketId, item);
-    countWorkForBytes(document?.length ?? 0);
+    countCpuWorkForBytes(document?.length ?? 0);
     search.counts.documents++;
     yield document && { score, document };
   }

@@ -1,7 +1,7 @@
 /** Validates an event selector and turns it into a set of ids or a predicate on encoded events. */
 import { CronosError } from "../../../base/errors.ts";
 import { stringifyIfNumber } from "../../../base/number-text.ts";
-import { checkWellFormed } from "../../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import type { WithTopicRef } from "../messages/topic-ref.ts";
 import { FieldReader } from "../messages/field-reader.ts";
 import { findIdRange } from "../messages/stored-event.ts";
@@ -55,13 +55,13 @@ function checkedIds(ids: readonly string[]): ReadonlySet<string> {
   if (ids.length > SELECTED_IDS_MAX) {
     refuse(`must have at most ${SELECTED_IDS_MAX} ids: it has ${ids.length}`);
   }
-  for (const id of ids) checkWellFormed("Event id", id);
+  for (const id of ids) checkWellFormedUnicode("Event id", id);
   return new Set(ids);
 }
 
 export function prefixMatcher(prefix: string): EventMatcher {
   if (typeof prefix !== "string") refuse(`prefix must be a string: got ${typeof prefix}`);
-  checkWellFormed("Event selector prefix", prefix);
+  checkWellFormedUnicode("Event selector prefix", prefix);
   const wanted = Buffer.from(prefix, "utf8");
   return (bytes, start, end) => {
     const id = findIdRange(bytes, start, end);
@@ -74,7 +74,7 @@ export function metaMatcher(meta: NonNullable<EventSelectorInput["meta"]>): Even
   const tags = Object.entries(meta).map(([key, given]) => {
     const value = stringifyIfNumber(given);
     if (typeof value !== "string") refuse(`meta value must be a string: ${key} is ${typeof value}`);
-    for (const text of [key, value]) checkWellFormed("Event selector meta", text);
+    for (const text of [key, value]) checkWellFormedUnicode("Event selector meta", text);
     return { key: Buffer.from(key, "utf8"), value: Buffer.from(value, "utf8") };
   });
   if (tags.length === 0) refuse("meta must have at least one tag");

@@ -8,7 +8,7 @@
  * checkpoint of the partition is stored with the coverage, so that loading the partition skips
  * those blocks too.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -221,7 +221,7 @@ export class DedupMaintenance {
     const from = value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
     const { blocksPrefix, blocksEnd } = partition;
     let isRead = false;
-    for (const [key, row] of view.range(blocksPrefix + keyU48(from), blocksEnd)) {
+    for (const [key, row] of view.range(blocksPrefix + encodeKeyU48(from), blocksEnd)) {
       this.#unreachedBytes += row.length;
       this.#addBlock(view, topic, { partition, block: new Block(row, blockKeyOffset(key)) });
       isRead = true;

@@ -13,7 +13,7 @@ import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset } from "../topics/rows.ts";
 import { Block } from "../topics/block.ts";
 import type { Topic } from "../topics/topic.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 
 /** The location of a stored event. */
 export interface EventLocation {
@@ -106,7 +106,7 @@ export function endOffsetBefore(view: ReadView, partition: Partition, before: nu
 
 /** Returns the last block that starts at or before `offset`. */
 function blockUpTo(view: ReadView, partition: Partition, offset: number): Block | undefined {
-  const end = partition.blocksPrefix + keyU48(offset + 1);
+  const end = partition.blocksPrefix + encodeKeyU48(offset + 1);
   for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true, limit: 1 })) {
     return new Block(row, blockKeyOffset(key));
   }

@@ -13,7 +13,7 @@
  * partition, its ids must still expire, so one row holds the due time that they have reached (u48).
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DueSpan } from "../topics/due-span.ts";
@@ -125,7 +125,7 @@ function rowKey(partition: Partition, offset: number): Key {
 }
 
 function keyAt({ topic, number }: Partition, offset: number): Key {
-  return finishTimesPrefix(topic.id, number) + keyU48(offset);
+  return finishTimesPrefix(topic.id, number) + encodeKeyU48(offset);
 }
 
 function timesOf(row: Uint8Array): number[] {

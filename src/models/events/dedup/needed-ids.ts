@@ -7,7 +7,7 @@
  * that pauses often by yielding undefined.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU16, keyU48 } from "../../../base/key.ts";
+import { encodeKeyU16, encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { Block } from "../topics/block.ts";
 import { decodeDueSpan } from "../topics/due-index.ts";
@@ -83,7 +83,7 @@ export function* scanFailedEventRows(
       const [first] = view.range(start, prefixEnd(all), { limit: 1 });
       if (first === undefined) break;
       const group = first[0].slice(0, GROUP_PREFIX_LENGTH);
-      const own = group + keyU16(partition.number);
+      const own = group + encodeKeyU16(partition.number);
       yield* inSteps(view, own, prefixEnd(own));
       start = prefixEnd(group);
     }
@@ -102,7 +102,7 @@ function* neededOffsets(
     yield row && { offset: readTrailingKeyOffset(row[0]), count: 1 };
   }
   const times = finishTimesPrefix(partition.topic.id, partition.number);
-  for (const row of inSteps(view, times, times + keyU48(end))) {
+  for (const row of inSteps(view, times, times + encodeKeyU48(end))) {
     yield row && { offset: readTrailingKeyOffset(row[0]), count: FINISH_TIMES_PER_ROW };
   }
   // An event that was due at this time or later is remembered even if it was finished immediately.
@@ -136,7 +136,7 @@ function* dueInBlocks(
   { dueSince, end }: { readonly dueSince: number; readonly end: number },
 ): Generator<Offsets | undefined> {
   const { blocksPrefix } = partition;
-  for (const row of inSteps(view, blocksPrefix, blocksPrefix + keyU48(end))) {
+  for (const row of inSteps(view, blocksPrefix, blocksPrefix + encodeKeyU48(end))) {
     if (row === undefined) {
       yield undefined;
       continue;

@@ -9,7 +9,7 @@
  * Dead letters from earlier versions have no index rows until dead-indexer.ts adds them.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU16, keyU48, readKeyU16, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyU16, encodeKeyU48, readKeyU16, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import { deadLetterKey, deadLetterIndexPrefix } from "../topics/rows.ts";
@@ -81,7 +81,7 @@ export function deadLetterIndexEntryKey(
   { deadAt, partition, offset }: Pick<DeadLetterIndexEntry, "deadAt" | "partition" | "offset">,
 ): Key {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
-  return prefix + keyU48(deadAt) + keyU16(partition) + keyU48(offset);
+  return prefix + encodeKeyU48(deadAt) + encodeKeyU16(partition) + encodeKeyU48(offset);
 }
 
 export function decodeDeadLetterIndexEntry([key, value]: Row): DeadLetterIndexEntry {

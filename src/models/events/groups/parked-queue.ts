@@ -5,7 +5,7 @@
  */
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
-import { encodeKeyText, keyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyText, encodeKeyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
 import type { RetryRef, RetryRowQueue } from "./retry-queue.ts";
@@ -82,7 +82,7 @@ export class ParkedQueue implements RetryRowQueue {
   }
 
   rowKey(key: string, offset: number): Key {
-    return this.#prefix + encodeKeyText(key) + keyU48(offset);
+    return this.#prefix + encodeKeyText(key) + encodeKeyU48(offset);
   }
 
   /** Takes the key's oldest undelivered event. */

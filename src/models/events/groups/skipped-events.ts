@@ -4,7 +4,7 @@
  * is deleted when the event is skipped.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { skippedEventsPrefix, prefixEnd, readSkippedEventOffset } from "../topics/rows.ts";
@@ -32,7 +32,7 @@ export class SkippedEvents {
   }
 
   add(tx: Transaction, offset: number): void {
-    tx.put(this.#prefix + keyU48(offset), nothing);
+    tx.put(this.#prefix + encodeKeyU48(offset), nothing);
     tx.onApplied(() => this.#offsets.add(offset));
   }
 
@@ -43,7 +43,7 @@ export class SkippedEvents {
     if (this.#offsets.size === 0) return;
     for (let k = offset; k < offset + count; k++) {
       if (!this.#offsets.has(k)) continue;
-      tx.delete(this.#prefix + keyU48(k));
+      tx.delete(this.#prefix + encodeKeyU48(k));
       tx.onApplied(() => this.#offsets.delete(k));
     }
   }

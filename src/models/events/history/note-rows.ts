@@ -7,7 +7,7 @@
  * are deleted as a key range.
  */
 import type { Key } from "../../../base/key.ts";
-import { encodeKeyText, keyU16, keyU48, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyText, encodeKeyU16, encodeKeyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
@@ -56,8 +56,11 @@ export class HistoryRows {
     const time = tx.now;
     const number = time === this.#last.time ? (this.#last.number + 1) & 0xffff : 0;
     this.#last = { time, number };
-    const generation = topicHistoryNotesPrefix(topic.id) + keyU48(newest.begunAt);
-    tx.put(generation + idKey + keyU48(time) + keyU16(number), encodeJsonRowValue(note));
+    const generation = topicHistoryNotesPrefix(topic.id) + encodeKeyU48(newest.begunAt);
+    tx.put(
+      generation + idKey + encodeKeyU48(time) + encodeKeyU16(number),
+      encodeJsonRowValue(note),
+    );
   }
 
   /** Returns up to `limit` of the newest notes about the id, oldest first. */
@@ -68,7 +71,7 @@ export class HistoryRows {
   ): TimedHistoryNote[] {
     const notes: TimedHistoryNote[] = [];
     for (const begunAt of generationsOf(view, topic).toReversed()) {
-      const prefix = topicHistoryNotesPrefix(topic.id) + keyU48(begunAt) + encodeKeyText(id);
+      const prefix = topicHistoryNotesPrefix(topic.id) + encodeKeyU48(begunAt) + encodeKeyText(id);
       const newest = { reverse: true, limit: limit - notes.length };
       for (const [key, value] of view.range(prefix, prefixEnd(prefix), newest)) {
         notes.push({
@@ -111,7 +114,7 @@ export class HistoryRows {
 
 function deleteBefore(tx: Transaction, topic: TopicIdentity, begunAt: number): void {
   const prefix: Key = topicHistoryNotesPrefix(topic.id);
-  tx.deleteRange(prefix, prefix + keyU48(begunAt));
+  tx.deleteRange(prefix, prefix + encodeKeyU48(begunAt));
 }
 
 /** Returns the start times of the topic's generations, oldest first. */
@@ -126,6 +129,6 @@ function generationsOf(view: ReadView, topic: TopicIdentity): number[] {
 
 function generationFrom(view: ReadView, topic: TopicIdentity, time: number): number | undefined {
   const prefix = topicHistoryNotesPrefix(topic.id);
-  const [row] = view.range(prefix + keyU48(time), prefixEnd(prefix), { limit: 1 });
+  const [row] = view.range(prefix + encodeKeyU48(time), prefixEnd(prefix), { limit: 1 });
   return row && readKeyU48(row[0], prefix.length);
 }

@@ -6,7 +6,7 @@
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { formatPlainDecimal } from "../../../base/number-text.ts";
-import { checkWellFormed } from "../../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import { PRIORITY_MAX } from "./event-error.ts";
 import { checkEventFieldNames } from "./event-names.ts";
 
@@ -113,7 +113,7 @@ export class EventEncoder {
     this.#reserve(text.length * 3 + 6);
     this.bytes[this.length++] = tag;
     if (text.length > SHORT_TEXT_MAX || !this.#shortAscii(text)) {
-      checkWellFormed(`Event ${field}`, text);
+      checkWellFormedUnicode(`Event ${field}`, text);
       this.#unsigned(Buffer.byteLength(text));
       this.length += this.bytes.write(text, this.length, "utf8");
     }

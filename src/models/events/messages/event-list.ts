@@ -13,7 +13,7 @@
  * loop and keep no references into it.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
-import { keyU48Max } from "../../../base/key.ts";
+import { KEY_U48_MAX } from "../../../base/key.ts";
 import { EventEncoder, withAbsoluteTime } from "./event-encoder.ts";
 import type { DelayedEventFields, EventFields } from "./event-encoder.ts";
 import {
@@ -279,7 +279,7 @@ export class EventList {
     if (payload === 0) return eventErrorNumber.payloadMissing;
     if (topicEnd === topicStart) return eventErrorNumber.topicMissing;
     if (payload > PAYLOAD_BYTES_MAX) return eventErrorNumber.payloadTooLarge;
-    if (at > keyU48Max) return eventErrorNumber.atTooFar;
+    if (at > KEY_U48_MAX) return eventErrorNumber.atTooFar;
     if (this.#isLonger(idStart, idEnd, ID_CHARACTERS_MAX)) return eventErrorNumber.idTooLong;
     if (this.#isLonger(topicStart, topicEnd, TOPIC_CHARACTERS_MAX))
       return eventErrorNumber.topicTooLong;

@@ -3,7 +3,7 @@
  * so unknown fields are ignored. But a mistyped name, or the name that another queue uses for a
  * field or option, is an error: ignoring it could make an event due now instead of in an hour.
  */
-import { invalidArgument, describeValidNames } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError, describeValidNames } from "../../../base/invalid-argument.ts";
 import { correctObviousTypo } from "../../../base/nearest-name.ts";
 
 const names: readonly string[] = ["topic", "id", "at", "in", "payload", "meta", "priority"];
@@ -65,15 +65,15 @@ function checkUnknown(event: object, name: string): void {
   // Treat undefined and inherited fields as absent.
   if (value === undefined || !Object.hasOwn(event, name)) return;
   if (options.has(name)) {
-    if (value === true) throw invalidArgument(`event.${name}`, value, publishOptionHint(name));
+    if (value === true) throw invalidArgumentError(`event.${name}`, value, publishOptionHint(name));
     return;
   }
   // A republished dead letter legitimately has an `attempts` field.
   if (name === "attempts" && "deadAt" in event) return;
   const expected = otherQueueHints.get(name.toLowerCase().replaceAll("_", ""));
-  if (expected !== undefined) throw invalidArgument(`event.${name}`, value, expected);
+  if (expected !== undefined) throw invalidArgumentError(`event.${name}`, value, expected);
   if (correctObviousTypo(name, names) !== undefined) {
-    throw invalidArgument(`event.${name}`, value, describeValidNames(name, names));
+    throw invalidArgumentError(`event.${name}`, value, describeValidNames(name, names));
   }
   if (harmless.size < HARMLESS_MAX) harmless.add(name);
 }

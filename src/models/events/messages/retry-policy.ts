@@ -4,7 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { CronosError } from "../../../base/errors.ts";
-import { invalidArgument, describeValidNames } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError, describeValidNames } from "../../../base/invalid-argument.ts";
 import type { Random } from "../../../ports/random.ts";
 import { readEventTag } from "./read-event-tag.ts";
 
@@ -52,12 +52,12 @@ const rules = new Map<string, readonly [string, (value: unknown) => boolean]>([
 /** Returns an error if the value is not a valid retry policy, and undefined otherwise. */
 export function findRetryPolicyError(policy: unknown, field: string): CronosError | undefined {
   if (typeof policy !== "object" || policy === null || Array.isArray(policy)) {
-    return invalidArgument(field, policy, `an object with ${[...rules.keys()].join(", ")}`);
+    return invalidArgumentError(field, policy, `an object with ${[...rules.keys()].join(", ")}`);
   }
   for (const [name, value] of Object.entries(policy)) {
     const [expected, accepts] = rules.get(name) ?? [describeValidNames(name, [...rules.keys()])];
     if (value === undefined || accepts?.(value) === true) continue;
-    return invalidArgument(`${field}.${name}`, value, expected);
+    return invalidArgumentError(`${field}.${name}`, value, expected);
   }
   return undefined;
 }

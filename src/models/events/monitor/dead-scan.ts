@@ -3,7 +3,7 @@
  */
 import { globMatches } from "../../../base/glob.ts";
 import { Heap } from "../../../base/heap.ts";
-import { keyU48, keyU48Max } from "../../../base/key.ts";
+import { encodeKeyU48, KEY_U48_MAX } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { EventMatcher } from "../changes/select.ts";
 import type { DeadLetterIndexEntry } from "../groups/dead-counts.ts";
@@ -145,7 +145,8 @@ function rowsOf(
   }: { scan: DeadLetterScanQuery; cursor: DeadLetterCursor | undefined },
 ): Iterable<Row> {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
-  const keyAt = (time: number) => (time > keyU48Max ? prefixEnd(prefix) : prefix + keyU48(time));
+  const keyAt = (time: number) =>
+    time > KEY_U48_MAX ? prefixEnd(prefix) : prefix + encodeKeyU48(time);
   let start = keyAt(from);
   let end = keyAt(to);
   if (cursor !== undefined) {

@@ -1,5 +1,5 @@
 /** Filters events by id, tags and text, for searches and bulk changes. */
-import { checkWellFormed } from "../../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import { idMatcher, metaMatcher, prefixMatcher } from "../changes/select.ts";
 import type { EventMatcher } from "../changes/select.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
@@ -29,7 +29,7 @@ export function contentMatcher(filter: ContentFilter): EventMatcher | undefined 
 }
 
 function textMatcher(text: string, skipsPayloads: boolean): EventMatcher {
-  checkWellFormed("Search text", text);
+  checkWellFormedUnicode("Search text", text);
   const wanted = text.toLowerCase();
   const isIn = (all: string): boolean => all.toLowerCase().includes(wanted);
   return (bytes, start, end) => {

@@ -4,7 +4,7 @@
  * and checks each visited event. Only a cursor is kept between two slices.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48, keyU48Max, keyU8 } from "../../../base/key.ts";
+import { encodeKeyU48, KEY_U48_MAX, encodeKeyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
@@ -119,13 +119,13 @@ export function scanEventSlice(
 
 /** Returns a string for the cursor, such that the strings sort in the order of the scan. */
 export function cursorSortKey(scan: EventScanQuery, [number, place]: ScanCursor): string {
-  if (typeof place !== "object") return keyU8(number) + (place ?? "");
+  if (typeof place !== "object") return encodeKeyU8(number) + (place ?? "");
   const isBlocks = walksOf(scan)[number] === "blocks";
   const isReverse = scan.order === "newest" && !isBlocks;
   const parts = place.map((value, at) => {
-    return keyU48(isReverse || (isBlocks && at === 2) ? keyU48Max - value : value);
+    return encodeKeyU48(isReverse || (isBlocks && at === 2) ? KEY_U48_MAX - value : value);
   });
-  return keyU8(number) + parts.join("");
+  return encodeKeyU8(number) + parts.join("");
 }
 
 function cursorOf(number: number, after: TraversalPosition | undefined): ScanCursor {
@@ -144,7 +144,7 @@ function walksOf({
   // Read the blocks directly only with a content filter, or for a bulk change, which would
   // otherwise rewrite a block once for each event. Blocks do not record event states, so this is
   // slow if many events match.
-  const isEverything = order === "life" && from === 0 && to > keyU48Max;
+  const isEverything = order === "life" && from === 0 && to > KEY_U48_MAX;
   const byBlocks = isEverything || (matches !== undefined && (order === "any" || order === "life"));
   if (wants("acknowledged")) {
     const timed = ["fired", ...when(wants("pending"), "pending")] as const;

@@ -9,7 +9,7 @@
  *   retries, parked, dead   the rows that hold their own copy of an event
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48, keyU48Max, readKeyU16, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyU48, KEY_U48_MAX, readKeyU16, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { minSettledSequence } from "../retention/retention.ts";
@@ -97,7 +97,7 @@ export function traverseEvents(
   const given = typeof how.after === "string" ? undefined : how.after;
   if (name === "blocks") return blockSteps(view, how, given);
   if (name === "pending") {
-    const after = given ?? [Math.min(reverse ? to : from, keyU48Max), -1, 0];
+    const after = given ?? [Math.min(reverse ? to : from, KEY_U48_MAX), -1, 0];
     return runSteps(view, pendingEventRanges(view, { partitions, after, reverse }), {
       ...how,
       end: to,
@@ -115,7 +115,7 @@ export function traverseEvents(
 
 /** Returns a time by which all events due before `to` had fired, allowing for server downtime. */
 function firingEnd(view: ReadView, { topic, to }: EventTraversalOptions): number {
-  if (to > keyU48Max) return to;
+  if (to > KEY_U48_MAX) return to;
   let latest = to;
   for (const partition of topic.partitions) {
     const key = firedRowKeyAt(view, partition, firedSequenceAtTime(view, partition, to));
@@ -159,11 +159,11 @@ function* blockSteps(
   how: EventTraversalOptions,
   after: TimeTraversalPosition | undefined,
 ): Generator<EventTraversalStep> {
-  const [, number, seen] = after ?? [0, 0, keyU48Max];
+  const [, number, seen] = after ?? [0, 0, KEY_U48_MAX];
   for (const partition of how.topic.partitions) {
     if (partition.number < number) continue;
-    const before = partition.number === number ? Math.max(0, seen) : keyU48Max;
-    const end = partition.blocksPrefix + keyU48(before);
+    const before = partition.number === number ? Math.max(0, seen) : KEY_U48_MAX;
+    const end = partition.blocksPrefix + encodeKeyU48(before);
     for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true })) {
       const block = new Block(row, blockKeyOffset(key));
       // Collect the events first, because a block is read efficiently only from the front.

@@ -4,7 +4,7 @@
  * events are added and removed.
  */
 import { Heap } from "../../../base/heap.ts";
-import { keyU48, keyU48Max } from "../../../base/key.ts";
+import { encodeKeyU48, KEY_U48_MAX } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { dueSpanKey, decodeDueSpan, findDueSpan } from "../topics/due-index.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
@@ -71,11 +71,11 @@ function* pendingOf(
     reverse,
   } = walk;
   // Among the events that are due exactly at `time`, only those beyond this offset are visited.
-  const bound = partition.number === number ? order : partition.number < number ? keyU48Max : -1;
+  const bound = partition.number === number ? order : partition.number < number ? KEY_U48_MAX : -1;
   const offset = Math.max(0, bound);
   const holder = reverse
     ? undefined
-    : findDueSpan(view, partition, { due: time, offset: Math.min(offset, keyU48Max - 1) });
+    : findDueSpan(view, partition, { due: time, offset: Math.min(offset, KEY_U48_MAX - 1) });
   const key = dueSpanKey(partition, time, holder?.offset ?? offset);
   const start = reverse ? partition.duesPrefix : key;
   const end = reverse ? key : partition.duesEnd;
@@ -104,7 +104,7 @@ function* firedOf(
   const to = reverse ? edge : partition.nextSequence;
   if (from >= to) return;
   const start = firedRowKeyAt(view, partition, from);
-  const end = partition.firedPrefix + keyU48(to);
+  const end = partition.firedPrefix + encodeKeyU48(to);
   for (const row of view.range(start, end, { reverse })) {
     const firedAt = firedRowTime(row);
     const spans = firedRowSpans(row);

@@ -6,7 +6,7 @@
  * step.
  */
 import { isCronosError } from "../../../base/errors.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -78,7 +78,7 @@ export class FiringScheduler {
     const spans: DueSpan[] = [];
     let events = 0;
     let nextDue = Number.POSITIVE_INFINITY;
-    const start = partition.duesPrefix + keyU48(partition.nextDue);
+    const start = partition.duesPrefix + encodeKeyU48(partition.nextDue);
     for (const row of tx.range(start, partition.duesEnd)) {
       const span = decodeDueSpan(row);
       if (span.due > now || spans.length >= SPANS_MAX || events >= EVENTS_MAX) {

@@ -7,7 +7,7 @@
  * record. Nothing is allocated per event.
  */
 import { assert } from "../../../base/assert.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { BlockEventRange, BlockSource } from "../topics/block.ts";
 import { blockSize, groupByDueTime, writeBlock } from "../topics/block.ts";
@@ -376,7 +376,11 @@ export class Publisher {
     const { partition, count } = share;
     const first = partition.nextOffset;
     const size = blockSize(count, share.sameDue, share.eventBytes);
-    writeBlock(tx.reserve(partition.blocksPrefix + keyU48(first), size), share, share.sameDue);
+    writeBlock(
+      tx.reserve(partition.blocksPrefix + encodeKeyU48(first), size),
+      share,
+      share.sameDue,
+    );
     if (share.dueNow < count) this.#schedule(tx, share, first);
     if (share.dueNow > 0) this.#fire(tx, share, first);
     partition.nextOffset = first + count;

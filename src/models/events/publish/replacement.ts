@@ -3,7 +3,7 @@
  * same id. If a list contains an id several times, its last event wins.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
@@ -149,7 +149,7 @@ function withDebounce(tx: Transaction, parts: ReplacementDependencies, events: R
 }
 
 function locationKey({ partition, offset }: EventLocation): Key {
-  return partition.blocksPrefix + keyU48(offset);
+  return partition.blocksPrefix + encodeKeyU48(offset);
 }
 
 /** Yields the valid events of the list. */

@@ -14,7 +14,7 @@
  * due index, which is already in order.
  */
 import { Heap } from "../../../base/heap.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { Block } from "../topics/block.ts";
 import { firedRowEndSequence, firedRowSpans, firedRowMinScheduleTime } from "../topics/fired.ts";
@@ -203,13 +203,13 @@ function* readZone(
   state: { readonly reading: ZoneReading; readonly steps: number },
 ): Generator<undefined, number> {
   const { partition } = zone;
-  const endKey = partition.firedPrefix + keyU48(zone.end);
+  const endKey = partition.firedPrefix + encodeKeyU48(zone.end);
   const times = { from: Number.MAX_SAFE_INTEGER, to: 0 };
   let sequence = zone.start;
   let { steps } = state;
   while (sequence < zone.end) {
     let last = zone.end;
-    for (const row of view.range(partition.firedPrefix + keyU48(sequence), endKey)) {
+    for (const row of view.range(partition.firedPrefix + encodeKeyU48(sequence), endKey)) {
       for (const span of scheduledSpans(view, partition, row)) {
         steps++;
         addSpan(state.reading, { partition, span, times });

@@ -8,7 +8,7 @@
  * often. There are at most zonesMax zones however long the log is, because neighbouring zones are
  * merged at that limit.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { firstSequenceSince } from "../topics/fired-search.ts";
 import { firedRowEndSequence, firedRowSpans, firedRowMinScheduleTime } from "../topics/fired.ts";
@@ -70,7 +70,7 @@ export class FiredLogZoneMap {
     for (const partition of this.#range.partitions) {
       let next = this.#read.get(partition) ?? firstFiredFrom(view, partition, this.#range.from);
       for (;;) {
-        const start = partition.firedPrefix + keyU48(next);
+        const start = partition.firedPrefix + encodeKeyU48(next);
         for (const row of view.range(start, partition.firedEnd, { limit })) {
           this.#add(partition, row);
           next = firedRowEndSequence(row);

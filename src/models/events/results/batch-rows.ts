@@ -13,7 +13,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import { encodeKeyText, keyU32, keyU48, keyU8 } from "../../../base/key.ts";
+import { encodeKeyText, encodeKeyU32, encodeKeyU48, encodeKeyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { batchChildPrefix, batchPrefix, decodeJsonRowValue } from "../topics/rows.ts";
 
@@ -51,18 +51,21 @@ export interface BatchRow extends BatchState {
 export type BatchChildRef = readonly [topic: string, id: string];
 export type BatchChildLink = readonly [number: number, index: number];
 
-export const batchTasksPrefix: Key = batchPrefix + keyU8(2);
+export const batchTasksPrefix: Key = batchPrefix + encodeKeyU8(2);
 
 export const batchKeys = {
   counter: batchPrefix,
   name: (namespaceId: number, id: string): Key => {
-    return batchPrefix + keyU8(0) + keyU32(namespaceId) + encodeKeyText(id);
+    return batchPrefix + encodeKeyU8(0) + encodeKeyU32(namespaceId) + encodeKeyText(id);
   },
-  batch: (number: number): Key => batchPrefix + keyU8(1) + keyU48(number),
-  chunk: (number: number, chunk: number): Key => batchKeys.batch(number) + keyU8(0) + keyU32(chunk),
-  end: (number: number, index: number): Key => batchKeys.batch(number) + keyU8(1) + keyU32(index),
-  task: (at: number, number: number): Key => batchTasksPrefix + keyU48(at) + keyU48(number),
-  links: (topicId: number): Key => batchChildPrefix + keyU32(topicId),
+  batch: (number: number): Key => batchPrefix + encodeKeyU8(1) + encodeKeyU48(number),
+  chunk: (number: number, chunk: number): Key =>
+    batchKeys.batch(number) + encodeKeyU8(0) + encodeKeyU32(chunk),
+  end: (number: number, index: number): Key =>
+    batchKeys.batch(number) + encodeKeyU8(1) + encodeKeyU32(index),
+  task: (at: number, number: number): Key =>
+    batchTasksPrefix + encodeKeyU48(at) + encodeKeyU48(number),
+  links: (topicId: number): Key => batchChildPrefix + encodeKeyU32(topicId),
   link: (topicId: number, id: string): Key => batchKeys.links(topicId) + encodeKeyText(id),
 };
 

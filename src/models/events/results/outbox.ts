@@ -3,7 +3,7 @@
  * the sending operation handles a message immediately. A message for another shard is stored as a
  * row by that operation, and sharding/topics/outbox-sender.ts delivers it exactly once.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -79,8 +79,8 @@ export class Outbox {
     // Only the meta shard handles messages directly. Other shards store them, because a prepared
     // cross-shard transaction may be using the topic.
     if (isHere && isMeta()) return receive(tx, message);
-    this.#last = (this.#last ?? readTrailingKeyOffset(lastOutboxKey(tx) ?? keyU48(0))) + 1;
-    tx.put(outboxPrefix + keyU48(this.#last), encodeJsonRowValue(message));
+    this.#last = (this.#last ?? readTrailingKeyOffset(lastOutboxKey(tx) ?? encodeKeyU48(0))) + 1;
+    tx.put(outboxPrefix + encodeKeyU48(this.#last), encodeJsonRowValue(message));
     return tx.onApplied(() => this.onAdded());
   }
 }

@@ -7,7 +7,7 @@
  * Segments are few and large, so an id is added again at most a few times per `dedupTtlMs`. A crash
  * in between leaves the old segments intact.
  */
-import { keyU32 } from "../../../base/key.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -79,7 +79,7 @@ export class DedupExpiry {
  */
 function partitionsIn(view: ReadView, topic: Topic): readonly Partition[] {
   if (topic.away === undefined) return topic.partitions;
-  const blocks = allBlocksPrefix + keyU32(topic.id);
+  const blocks = allBlocksPrefix + encodeKeyU32(topic.id);
   const [block] = view.range(blocks, prefixEnd(blocks), { limit: 1 });
   if (block === undefined) return [];
   const { partitions } = new Topic(topic.ref, { ...topic.row, away: undefined });

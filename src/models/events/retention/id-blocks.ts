@@ -9,7 +9,7 @@
  * block in the meantime.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { dedupGraceMs, lastFinishTime } from "../dedup/finish-times.ts";
@@ -85,7 +85,7 @@ export function scheduleIdBlockCheck(
   // Schedule no check if a very long `dedupTtlMs` makes the time too large for the row key. Such a
   // block is rechecked after each restart.
   if (at >= 2 ** 48) return;
-  const key = checksPrefix(partition) + keyU48(at) + keyU48(block.firstOffset);
+  const key = checksPrefix(partition) + encodeKeyU48(at) + encodeKeyU48(block.firstOffset);
   tx.reserve(key, 4).writeUInt32LE(block.count);
 }
 
@@ -113,7 +113,7 @@ export function removeExpiredIdBlocks(
       nextAt = Math.min(nextAt, until);
       continue;
     }
-    tx.delete(partition.blocksPrefix + keyU48(block.firstOffset));
+    tx.delete(partition.blocksPrefix + encodeKeyU48(block.firstOffset));
     deleteResultRows(tx, { partition, block });
     bytes += block.bytes.length;
   }
@@ -139,7 +139,7 @@ function blocksToExamine(
     seen.bytes += block.bytes.length;
     if (isOnlyIds(block)) found.blocks.set(block.firstOffset, block);
   };
-  const keyOf = (offset: number): Key => partition.blocksPrefix + keyU48(offset);
+  const keyOf = (offset: number): Key => partition.blocksPrefix + encodeKeyU48(offset);
   let nextAt = Number.POSITIVE_INFINITY;
   const prefix = checksPrefix(partition);
   for (const [key, count] of view.range(prefix, prefixEnd(prefix))) {

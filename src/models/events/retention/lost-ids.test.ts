@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { ageDedupIndex, eventsModelOf } from "../../../../test/support/old-ids.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import { idUpgradeMarkerKey } from "../topics/rows.ts";
 
@@ -17,7 +17,7 @@ async function asBefore(db: EngineFixture): Promise<void> {
   await ageDedupIndex(db, 0);
   dedup.expire(db.now + 1);
   await db.events.scope.parts.options.shard.execute((tx) => {
-    for (const key of [0, 1].map((offset) => partition.blocksPrefix + keyU48(offset))) {
+    for (const key of [0, 1].map((offset) => partition.blocksPrefix + encodeKeyU48(offset))) {
       partition.bytes -= tx.get(key)?.length ?? 0;
       tx.delete(key);
     }

@@ -8,7 +8,7 @@
  * Until then, each startup repeats the upgrade.
  */
 import { isCronosError } from "../../../base/errors.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
@@ -86,7 +86,7 @@ function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]
   const bytesBefore = partition.bytes;
   tx.onUndone(() => (partition.bytes = bytesBefore));
   for (const [rowKey, value] of rows) {
-    const key = partition.blocksPrefix + keyU48(readTrailingKeyOffset(rowKey));
+    const key = partition.blocksPrefix + encodeKeyU48(readTrailingKeyOffset(rowKey));
     // Several groups may have a row for the same event.
     if (tx.get(key) !== undefined) continue;
     const { event, createdAt, due } = decodeFailedEvent(value);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PartitionFixture } from "../../../../test/support/partition-fixture.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import { Block, blockSize, writeBlock } from "../topics/block.ts";
 import { appendFiredLog, readFiredLog } from "../topics/fired.ts";
@@ -202,7 +202,10 @@ test("removeFiredEvents() keeps an id however its field was encoded", () => {
   const field = Buffer.concat([Buffer.from([0x8a, 0x00, 0x80 + id.length, 0x00]), id]);
   const bytes = Buffer.concat([encodeBytesField(3, "payload"), encodeBytesField(1, "old"), field]);
   store.run((tx) => {
-    const row = tx.reserve(partition.blocksPrefix + keyU48(0), blockSize(1, true, bytes.length));
+    const row = tx.reserve(
+      partition.blocksPrefix + encodeKeyU48(0),
+      blockSize(1, true, bytes.length),
+    );
     const source = { bytes, createdAt: 1, count: 1, start: () => 0, end: () => bytes.length };
     writeBlock(row, { ...source, due: () => 5 }, true);
     appendFiredLog(tx, partition, { spans: [{ due: 5, offset: 0, count: 1 }] });

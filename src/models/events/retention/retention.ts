@@ -10,7 +10,7 @@
  *
  * One operation removes a bounded number of events; callers repeat it until it removes nothing.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { deleteResultRows } from "../results/result-row.ts";
 import type { Block } from "../topics/block.ts";
@@ -241,7 +241,7 @@ class BlockRemoval {
   ): void {
     const block = this.#block;
     const { bytes } = block;
-    const key = partition.blocksPrefix + keyU48(block.firstOffset);
+    const key = partition.blocksPrefix + encodeKeyU48(block.firstOffset);
     partition.bytes -= bytes.length;
     deleteResultRows(tx, { partition, block }, this.#isWhole(now) ? undefined : this.#positions);
     if (this.#isWhole(now)) {

@@ -22,7 +22,7 @@ import { Cron } from "croner";
 import { isError } from "../../../base/any-realm.ts";
 import { assert } from "../../../base/assert.ts";
 import type { CronosError } from "../../../base/errors.ts";
-import { keyU48Max } from "../../../base/key.ts";
+import { KEY_U48_MAX } from "../../../base/key.ts";
 import { explainCronError } from "./cron-fault.ts";
 import {
   intervalRuleSyntax,
@@ -55,9 +55,9 @@ const compiled = new Map<string, Cron>();
 
 /** Throws INVALID_ARGUMENT if the line, time zone or bounds are invalid, or if no date matches. */
 export function checkCronRule({ cron, timeZone, startAt, endAt }: CronRule): void {
-  if (startAt !== undefined) checkInteger("startAt", startAt, { min: 0, max: keyU48Max });
+  if (startAt !== undefined) checkInteger("startAt", startAt, { min: 0, max: KEY_U48_MAX });
   const endMin = (startAt ?? -1) + 1;
-  if (endAt !== undefined) checkInteger("endAt", endAt, { min: endMin, max: keyU48Max });
+  if (endAt !== undefined) checkInteger("endAt", endAt, { min: endMin, max: KEY_U48_MAX });
   checkTimeZone(timeZone);
   checkLine(cron);
   if (parseIntervalRule(cron) === undefined) compile(cron, timeZone);
@@ -89,7 +89,7 @@ export function nextCronInstant(rule: CronRule, after: number): number | undefin
     paceMs === undefined
       ? compile(rule.cron, rule.timeZone).nextRun(new Date(from))?.getTime()
       : nextPeriodicInstant(paceMs, rule.startAt ?? 0, from);
-  if (instant === undefined || instant > keyU48Max) return undefined;
+  if (instant === undefined || instant > KEY_U48_MAX) return undefined;
   if (instant >= (rule.endAt ?? Infinity)) return undefined;
   assert(instant > from, "Instant of a cron line must be later than the one before");
   return instant;
@@ -115,7 +115,7 @@ export function previewCronInstants(
 ): number[] {
   checkCronRule(rule);
   checkInteger("count", count, { min: 1, max: PREVIEW_COUNT_MAX });
-  checkInteger("from", from, { min: 0, max: keyU48Max });
+  checkInteger("from", from, { min: 0, max: KEY_U48_MAX });
   const instants: number[] = [];
   let instant = nextCronInstant(rule, from);
   while (instant !== undefined && instants.push(instant) < count) {

@@ -12,7 +12,7 @@
  * compute them. A reader computes them from the schedule's rule, unless a later note records that
  * the rule has changed.
  */
-import { keyU32, keyU48Max, readKeyU32 } from "../../../base/key.ts";
+import { encodeKeyU32, KEY_U48_MAX, readKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -62,12 +62,12 @@ export function recordPastRuns(tx: Transaction, key: Key, notes: readonly PastRu
     const start = before.length + index * NOTE_BYTES;
     bytes[start] = kinds.indexOf(kind);
     bytes.writeUIntLE(at, start + 1, 6);
-    bytes.writeUIntLE(Math.min(Math.max(0, value), keyU48Max), start + 7, 6);
+    bytes.writeUIntLE(Math.min(Math.max(0, value), KEY_U48_MAX), start + 7, 6);
   }
   for (let row = before.length === ROW_BYTES ? 1 : 0; row * ROW_BYTES < bytes.length; row++) {
     const number = first + row;
-    tx.put(prefix + keyU32(number), bytes.subarray(row * ROW_BYTES, (row + 1) * ROW_BYTES));
-    if (row > 0 && number >= ROWS_MAX) tx.delete(prefix + keyU32(number - ROWS_MAX));
+    tx.put(prefix + encodeKeyU32(number), bytes.subarray(row * ROW_BYTES, (row + 1) * ROW_BYTES));
+    if (row > 0 && number >= ROWS_MAX) tx.delete(prefix + encodeKeyU32(number - ROWS_MAX));
   }
 }
 

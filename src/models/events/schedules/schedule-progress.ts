@@ -13,7 +13,7 @@
  * forward to its earlier value (ahead.at), the schedule also resumes at its earlier position, and
  * the occurrences in between count as done, not as missed.
  */
-import { keyU48Max } from "../../../base/key.ts";
+import { KEY_U48_MAX } from "../../../base/key.ts";
 import { nextCronInstant } from "./cron.ts";
 import { MISSED_AFTER_MS, dueOccurrences } from "./due-occurrences.ts";
 import type { ScheduleProgress, StoredSchedule } from "./schedule.ts";
@@ -97,6 +97,6 @@ function mergeRanges(a: Span, b: Span = a): Span {
 }
 
 /** Returns the exclusive upper bound of the schedule's instants. */
-function endOf({ endAt = keyU48Max }: StoredSchedule): number {
+function endOf({ endAt = KEY_U48_MAX }: StoredSchedule): number {
   return endAt;
 }

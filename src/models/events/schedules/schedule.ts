@@ -7,10 +7,10 @@
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { keyU48Max } from "../../../base/key.ts";
+import { KEY_U48_MAX } from "../../../base/key.ts";
 import { mixBits } from "../../../base/mix-bits.ts";
 import { stringifyIfNumber } from "../../../base/number-text.ts";
-import { checkWellFormed } from "../../../base/well-formed.ts";
+import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import { checkCronRule } from "./cron.ts";
 import {
   META_BYTES_MAX,
@@ -162,7 +162,7 @@ export function toScheduleDefinition(input: ScheduleInput): ScheduleDefinition {
 export function occurrenceEvent(schedule: ScheduleDefinition, instant: number): OccurrenceEvent {
   const { topic, name, payload, meta, jitterMs, priority = 0 } = schedule;
   const id = `${name}@${instant}`;
-  const at = Math.min(instant + (jitterMs === 0 ? 0 : hashText(id) % (jitterMs + 1)), keyU48Max);
+  const at = Math.min(instant + (jitterMs === 0 ? 0 : hashText(id) % (jitterMs + 1)), KEY_U48_MAX);
   return { topic, id, at, payload, meta, priority };
 }
 
@@ -190,7 +190,7 @@ function payloadBytes(payload: unknown): Uint8Array {
   if (typeof payload !== "string" && !isBytes(payload)) {
     refuse("payload", "bytes or a string", payload);
   }
-  checkWellFormed("Schedule payload", payload);
+  checkWellFormedUnicode("Schedule payload", payload);
   const bytes =
     typeof payload === "string" ? Buffer.from(payload, "utf8") : Uint8Array.from(payload);
   if (bytes.length === 0) refuse("payload", "at least 1 byte", "");
@@ -210,7 +210,7 @@ function checkedMeta(topic: string, meta: unknown): Record<string, string> {
   for (const [key, given] of Object.entries(meta)) {
     const value = stringifyIfNumber(given);
     if (typeof value !== "string") refuse(`meta.${key}`, "a string", value);
-    for (const text of [key, value]) checkWellFormed("Schedule meta", text);
+    for (const text of [key, value]) checkWellFormedUnicode("Schedule meta", text);
     bytes += Buffer.byteLength(key) + Buffer.byteLength(value) + metaEntryBytes;
     tags[key] = value;
   }
@@ -219,7 +219,7 @@ function checkedMeta(topic: string, meta: unknown): Record<string, string> {
 }
 
 function checkText(field: string, value: unknown, charactersMax: number): void {
-  checkWellFormed(`Schedule ${field}`, value);
+  checkWellFormedUnicode(`Schedule ${field}`, value);
   if (typeof value === "string" && value.length >= 1 && value.length <= charactersMax) return;
   refuse(field, `a string of 1 to ${charactersMax} characters`, value);
 }

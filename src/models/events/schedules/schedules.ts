@@ -12,7 +12,7 @@
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
-import { keyU8 } from "../../../base/key.ts";
+import { encodeKeyU8 } from "../../../base/key.ts";
 import { timeZoneDataVersion } from "../../../ports/zone-rules.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -50,7 +50,7 @@ type DefinitionRow = Omit<ScheduleDefinition, "payload"> & { readonly payload: s
 /**
  * The suffix of a progress row's key. Schedule keys end in 00 01, so it cannot cause a collision.
  */
-const progressSuffix = keyU8(0);
+const progressSuffix = encodeKeyU8(0);
 const progressEnding: Key = `\x00\x01${progressSuffix}`;
 
 /**

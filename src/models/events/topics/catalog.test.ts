@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import { TopicCatalog, checkTopicName } from "./catalog.ts";
 import { partitionBlocksPrefix, groupKey, scheduleKey } from "./rows.ts";
 import type { TopicSettings } from "./topic.ts";
@@ -77,7 +77,7 @@ test("remove() deletes every row of the topic and no row of other topics", () =>
   const { store, catalog, told } = newCatalog();
   const [a, b] = store.run((tx) => [catalog.ensure(tx, "a"), catalog.ensure(tx, "b")]);
   const keysOf = (id: number) => [
-    partitionBlocksPrefix(id, 1) + keyU48(7),
+    partitionBlocksPrefix(id, 1) + encodeKeyU48(7),
     groupKey(id, "g"),
     scheduleKey(id, "s"),
   ];

@@ -3,8 +3,8 @@
  * with the database's default settings.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { keyU32 } from "../../../base/key.ts";
-import { checkWellFormed } from "../../../base/well-formed.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
+import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { TOPIC_CHARACTERS_MAX } from "../messages/event-error.ts";
@@ -375,14 +375,14 @@ function isInPlace({ away, held }: Topic, row: TopicRow): boolean {
 /** Deletes all rows of a topic except for its catalog row. */
 export function deleteTopicRows(tx: Transaction, topicId: number): void {
   for (const prefix of perTopicPrefixes) {
-    const start = prefix + keyU32(topicId);
+    const start = prefix + encodeKeyU32(topicId);
     tx.deleteRange(start, prefixEnd(start));
   }
 }
 
 /** Throws INVALID_ARGUMENT unless `name` is a valid topic name. */
 export function checkTopicName(name: string): void {
-  checkWellFormed("Topic", name);
+  checkWellFormedUnicode("Topic", name);
   if (typeof name === "string" && name.length >= 1 && name.length <= TOPIC_CHARACTERS_MAX) return;
   throw new CronosError(
     "INVALID_ARGUMENT",

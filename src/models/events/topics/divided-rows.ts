@@ -1,5 +1,5 @@
 /** Cleans up the rows of a divided topic after this shard has gained or lost partitions. */
-import { keyU32, readKeyU16 } from "../../../base/key.ts";
+import { encodeKeyU32, readKeyU16 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { perPartitionPrefixes, prefixEnd } from "./rows.ts";
 
@@ -11,8 +11,8 @@ export function deleteOtherPartitions(
 ): void {
   const kept = new Set(held);
   for (const [kind, numberAt] of perPartitionPrefixes) {
-    const end = prefixEnd(kind + keyU32(topicId));
-    for (let start = kind + keyU32(topicId); start < end;) {
+    const end = prefixEnd(kind + encodeKeyU32(topicId));
+    for (let start = kind + encodeKeyU32(topicId); start < end;) {
       const [row] = tx.range(start, end, { limit: 1 });
       if (row === undefined) break;
       const prefix = row[0].slice(0, numberAt + 2);

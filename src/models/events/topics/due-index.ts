@@ -4,7 +4,7 @@
  * index contains it.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { Partition } from "./partition.ts";
@@ -15,7 +15,7 @@ import type { DueSpan } from "./due-span.ts";
 const countBytes = Buffer.alloc(4);
 
 export function dueSpanKey(partition: Partition, due: number, offset: number): Key {
-  return partition.duesPrefix + keyU48(due) + keyU48(offset);
+  return partition.duesPrefix + encodeKeyU48(due) + encodeKeyU48(offset);
 }
 
 /** Writes the row of a due span. */

@@ -4,7 +4,7 @@
  * A large block is split when it is rewritten, so that changing the events of a large batch one by
  * one does not rewrite the whole batch each time.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Block, BlockSource } from "./block.ts";
 import { blockSize, writeBlock } from "./block.ts";
@@ -83,7 +83,7 @@ export function replaceBlock(
   const { block, isChanged, change } = edit;
   let added = -block.bytes.length;
   for (const piece of editBlock(block, isChanged, change)) {
-    const key = partition.blocksPrefix + keyU48(block.firstOffset + piece.first);
+    const key = partition.blocksPrefix + encodeKeyU48(block.firstOffset + piece.first);
     writeBlock(tx.reserve(key, piece.size), piece, piece.sameDue);
     added += piece.size;
   }

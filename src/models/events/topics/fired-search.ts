@@ -2,7 +2,7 @@
  * Finds an event in the fired log, given only its offset and due time. This takes a search, because
  * the log is in firing order.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import {
   firedRowEndSequence,
@@ -34,7 +34,7 @@ export function findFiredSpan(
   const found = searchBacklog(view, partition, { event, from });
   if (found !== undefined) return found;
   // Fall back to a full scan, because after a clock step the due times may be in any order.
-  for (const row of view.range(partition.firedPrefix + keyU48(from), partition.firedEnd)) {
+  for (const row of view.range(partition.firedPrefix + encodeKeyU48(from), partition.firedEnd)) {
     const span = findSpanInFiredRow(row, event.offset);
     if (span !== undefined) return span;
   }
@@ -69,7 +69,7 @@ function searchBacklog(
   const { event } = search;
   let { from } = search;
   for (let rows = 1; ; rows++) {
-    const start = partition.firedPrefix + keyU48(from);
+    const start = partition.firedPrefix + encodeKeyU48(from);
     const [row] = view.range(start, partition.firedEnd, { limit: 1 });
     if (row === undefined) return undefined;
     const span = findSpanInFiredRow(row, event.offset);
@@ -115,7 +115,7 @@ export function firstSequenceSince(
 
 /** Returns the last row that starts at or before `sequence`. */
 function rowUpTo(view: ReadView, partition: Partition, sequence: number): Row | undefined {
-  const end = partition.firedPrefix + keyU48(sequence + 1);
+  const end = partition.firedPrefix + encodeKeyU48(sequence + 1);
   for (const row of view.range(partition.firedPrefix, end, { reverse: true, limit: 1 })) return row;
   return undefined;
 }

@@ -12,7 +12,7 @@
  * Sequence numbers have no gaps.
  */
 import { assert } from "../../../base/assert.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { Partition } from "./partition.ts";
@@ -33,7 +33,7 @@ export function appendFiredLog(
 ): FiredSpan[] {
   const first = partition.nextSequence;
   const row = tx.reserve(
-    partition.firedPrefix + keyU48(first),
+    partition.firedPrefix + encodeKeyU48(first),
     SPANS_AT + SPAN_BYTES * spans.length,
   );
   const fired: FiredSpan[] = [];
@@ -69,7 +69,7 @@ export function trimFiredRow(tx: Transaction, partition: Partition, cut: FiredRo
   const size = SPANS_AT + SPAN_BYTES * rest.length;
   const { skip = 0 } = cut;
   assert(skip < first.count, "A span must keep an event");
-  const into = tx.reserve(partition.firedPrefix + keyU48(first.sequence + skip), size);
+  const into = tx.reserve(partition.firedPrefix + encodeKeyU48(first.sequence + skip), size);
   into.set(value.subarray(0, SPANS_AT));
   into.writeUInt32LE(firedRowEndSequence(cut.row) - first.sequence - skip, 12);
   into.set(value.subarray(value.length - SPAN_BYTES * rest.length), SPANS_AT);
@@ -170,8 +170,8 @@ export function readFiredLog(
  * Returns the key of the row that contains `sequence`, or the key at which such a row would start.
  */
 export function firedRowKeyAt(view: ReadView, partition: Partition, sequence: number): string {
-  const key = partition.firedPrefix + keyU48(sequence);
-  const upTo = partition.firedPrefix + keyU48(sequence + 1);
+  const key = partition.firedPrefix + encodeKeyU48(sequence);
+  const upTo = partition.firedPrefix + encodeKeyU48(sequence + 1);
   for (const row of view.range(partition.firedPrefix, upTo, { reverse: true, limit: 1 })) {
     if (firedRowEndSequence(row) > sequence) return row[0];
   }

@@ -1,5 +1,5 @@
 /** Finds stored events by offset. */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Block } from "./block.ts";
 import { blockKeyOffset } from "./rows.ts";
@@ -8,7 +8,7 @@ import type { Partition } from "./partition.ts";
 
 /** Returns the block that contains `offset`, or undefined if it was removed or never written. */
 export function findBlock(view: ReadView, partition: Partition, offset: number): Block | undefined {
-  const key = partition.blocksPrefix + keyU48(offset);
+  const key = partition.blocksPrefix + encodeKeyU48(offset);
   // The offset is usually the first of its block, and a point read is cheaper than a range read.
   const exact = view.get(key);
   if (exact !== undefined) return new Block(exact, offset);

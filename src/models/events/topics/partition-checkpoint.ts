@@ -2,7 +2,7 @@
  * Restores a partition's counters after a restart, from a checkpoint row and from the rows written
  * after it.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Block } from "./block.ts";
@@ -41,7 +41,7 @@ export function loadPartition(view: ReadView, partition: Partition): void {
   partition.bytes = row.bytes;
   partition.dueTally = undefined;
   const { blocksPrefix, blocksEnd, firedPrefix, firedEnd } = partition;
-  for (const [key, block] of view.range(blocksPrefix + keyU48(row.counted), blocksEnd)) {
+  for (const [key, block] of view.range(blocksPrefix + encodeKeyU48(row.counted), blocksEnd)) {
     partition.nextOffset = new Block(block, blockKeyOffset(key)).endOffset;
     partition.bytes += block.length;
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
-import { keyU32 } from "../../../base/key.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
 import { RowTally } from "./row-tally.ts";
 
 test("RowTally counts each row once, whether it changes before or after the scan reaches it", () => {
@@ -9,7 +9,7 @@ test("RowTally counts each row once, whether it changes before or after the scan
   const sums = { rows: 0, count: (_item: null, sign: number) => void (sums.rows += sign) };
   const tally = new RowTally("a", () => null, sums);
   const change = (number: number, sign: 1 | -1): void => {
-    const key = `a${keyU32(number)}`;
+    const key = `a${encodeKeyU32(number)}`;
     store.run((tx) => {
       if (sign === 1) tx.put(key, new Uint8Array(0));
       else tx.delete(key);

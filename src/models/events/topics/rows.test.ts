@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import {
   blockKeyOffset,
   partitionBlocksPrefix,
@@ -57,10 +57,10 @@ test("every kind of row has the number it always had", () => {
 });
 
 test("keys decode to the values that they were built from", () => {
-  assert.equal(blockKeyOffset(partitionBlocksPrefix(7, 3) + keyU48(big)), big);
-  const due = dueIndexPrefix(7, 3) + keyU48(12) + keyU48(big);
+  assert.equal(blockKeyOffset(partitionBlocksPrefix(7, 3) + encodeKeyU48(big)), big);
+  const due = dueIndexPrefix(7, 3) + encodeKeyU48(12) + encodeKeyU48(big);
   assert.deepEqual([dueKeyTime(due), dueKeyOffset(due)], [12, big]);
-  assert.equal(firedKeySequence(firedLogPrefix(7, 3) + keyU48(5)), 5);
+  assert.equal(firedKeySequence(firedLogPrefix(7, 3) + encodeKeyU48(5)), 5);
   assert.equal(groupKeyName(groupKey(7, "Gruppe ü")), "Gruppe ü");
   const retry = retryKey(retriesPrefix(7, 8, 9), big, 10);
   assert.deepEqual(readRetryKey(retry), { partition: 9, retryAt: big, offset: 10 });
@@ -78,7 +78,7 @@ test("keys sort by topic, partition and number, inside their prefix", () => {
     [256, 0, 0],
   ] as const;
   const keys = places.map(
-    ([topic, part, offset]) => partitionBlocksPrefix(topic, part) + keyU48(offset),
+    ([topic, part, offset]) => partitionBlocksPrefix(topic, part) + encodeKeyU48(offset),
   );
   assert.deepEqual(keys.toSorted(), keys);
   const prefix = partitionBlocksPrefix(1, 0);

@@ -55,10 +55,10 @@ import type { Key } from "../../../base/key.ts";
 import {
   keyAfterPrefix,
   encodeKeyText,
-  keyU16,
-  keyU32,
-  keyU48,
-  keyU8,
+  encodeKeyU16,
+  encodeKeyU32,
+  encodeKeyU48,
+  encodeKeyU8,
   readKeyText,
   readKeyU16,
   readKeyU32,
@@ -75,7 +75,7 @@ import type { TopicRef } from "../messages/topic-ref.ts";
 /** The first byte of every row key of the events model. */
 export const eventsPrefix: Key = "E";
 
-const kind = (number: number): Key => eventsPrefix + keyU8(number);
+const kind = (number: number): Key => eventsPrefix + encodeKeyU8(number);
 
 export const catalogCountersKey: Key = kind(0);
 export const topicPrefix: Key = kind(1);
@@ -170,7 +170,9 @@ export function topicKey(topic: TopicRef): Key {
   if (topicRefNamespaceId(topic) === GLOBAL_TOPIC_NAMESPACE_ID)
     return topicPrefix + encodeKeyText(topicRefName(topic));
   return (
-    scopedTopicPrefix + keyU32(topicRefNamespaceId(topic)) + encodeKeyText(topicRefName(topic))
+    scopedTopicPrefix +
+    encodeKeyU32(topicRefNamespaceId(topic)) +
+    encodeKeyText(topicRefName(topic))
   );
 }
 
@@ -182,12 +184,12 @@ export function readTopicKey(key: Key): TopicRef {
 }
 
 export function partitionKey(topicId: number, partition: number): Key {
-  return partitionPrefix + keyU32(topicId) + keyU16(partition);
+  return partitionPrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 /** Returns the key prefix of the partition's blocks. */
 export function partitionBlocksPrefix(topicId: number, partition: number): Key {
-  return allBlocksPrefix + keyU32(topicId) + keyU16(partition);
+  return allBlocksPrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 /** Returns the first offset of the block with this key. */
@@ -197,7 +199,7 @@ export function blockKeyOffset(key: Key): number {
 
 /** Returns the key prefix of the partition's due index. */
 export function dueIndexPrefix(topicId: number, partition: number): Key {
-  return duePrefix + keyU32(topicId) + keyU16(partition);
+  return duePrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 /** Reads the due time from the key of a due index row. */
@@ -217,7 +219,7 @@ export function scheduleKeyTopic(key: Key): number {
 
 /** Returns the key prefix of the topic's groups. */
 export function groupsPrefix(topicId: number): Key {
-  return groupPrefix + keyU32(topicId);
+  return groupPrefix + encodeKeyU32(topicId);
 }
 
 export function groupKey(topicId: number, group: string): Key {
@@ -230,7 +232,7 @@ export function groupKeyName(key: Key): string {
 }
 
 export function webhookKey(topicId: number, group: string): Key {
-  return webhookPrefix + keyU32(topicId) + encodeKeyText(group);
+  return webhookPrefix + encodeKeyU32(topicId) + encodeKeyText(group);
 }
 
 export function readWebhookKey(key: Key): { topicId: number; name: string } {
@@ -239,17 +241,17 @@ export function readWebhookKey(key: Key): { topicId: number; name: string } {
 
 /** Returns the key prefix of the group's positions. */
 export function positionsPrefix(topicId: number, groupId: number): Key {
-  return positionPrefix + keyU32(topicId) + keyU32(groupId);
+  return positionPrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
 export function positionKey(topicId: number, groupId: number, partition: number): Key {
-  return positionsPrefix(topicId, groupId) + keyU16(partition);
+  return positionsPrefix(topicId, groupId) + encodeKeyU16(partition);
 }
 
 /** Returns the key prefix of the group's retries, in one partition or in all. */
 export function retriesPrefix(topicId: number, groupId: number, partition?: number): Key {
-  const prefix = retryPrefix + keyU32(topicId) + keyU32(groupId);
-  return partition === undefined ? prefix : prefix + keyU16(partition);
+  const prefix = retryPrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
+  return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
 export function readRetryKey(key: Key): { partition: number; retryAt: number; offset: number } {
@@ -261,13 +263,13 @@ export function readRetryKey(key: Key): { partition: number; retryAt: number; of
 }
 
 export function retryKey(retriesOfPartition: Key, retryAt: number, offset: number): Key {
-  return retriesOfPartition + keyU48(retryAt) + keyU48(offset);
+  return retriesOfPartition + encodeKeyU48(retryAt) + encodeKeyU48(offset);
 }
 
 /** Returns the key prefix of the topic's dead letters, for one group or for all. */
 export function deadLettersPrefix(topicId: number, groupId?: number): Key {
-  const prefix = deadLetterPrefix + keyU32(topicId);
-  return groupId === undefined ? prefix : prefix + keyU32(groupId);
+  const prefix = deadLetterPrefix + encodeKeyU32(topicId);
+  return groupId === undefined ? prefix : prefix + encodeKeyU32(groupId);
 }
 
 export function deadLetterKey(
@@ -275,7 +277,7 @@ export function deadLetterKey(
   groupId: number,
   at: { readonly partition: number; readonly offset: number },
 ): Key {
-  return deadLettersPrefix(topicId, groupId) + keyU16(at.partition) + keyU48(at.offset);
+  return deadLettersPrefix(topicId, groupId) + encodeKeyU16(at.partition) + encodeKeyU48(at.offset);
 }
 
 export function readDeadLetterKey(key: Key): {
@@ -293,22 +295,22 @@ export function readDeadLetterKey(key: Key): {
 /** Returns the key prefix of the topic's retries, parked events or dead letters, for all groups. */
 export function failedRowsPrefix(rows: "retries" | "parked" | "dead", topicId: number): Key {
   const prefixes = { retries: retryPrefix, parked: parkedKind, dead: deadLetterPrefix };
-  return prefixes[rows] + keyU32(topicId);
+  return prefixes[rows] + encodeKeyU32(topicId);
 }
 
 /** Returns the key prefix of the index of the group's dead letters by time of death. */
 export function deadLetterIndexPrefix(topicId: number, groupId: number): Key {
-  return deadTimePrefix + keyU32(topicId) + keyU32(groupId);
+  return deadTimePrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
 /** Returns the key prefix of the topic's event history. */
 export function topicHistoryNotesPrefix(topicId: number): Key {
-  return allHistoryNotesPrefix + keyU32(topicId);
+  return allHistoryNotesPrefix + encodeKeyU32(topicId);
 }
 
 /** Returns the key prefix of the schedules of a topic, or of all topics. */
 export function schedulesPrefix(topicId?: number): Key {
-  return topicId === undefined ? schedulePrefix : schedulePrefix + keyU32(topicId);
+  return topicId === undefined ? schedulePrefix : schedulePrefix + encodeKeyU32(topicId);
 }
 
 export function scheduleKey(topicId: number, name: string): Key {
@@ -325,36 +327,36 @@ export function pastRunsPrefix(schedule: Key): Key {
 }
 
 export function dedupSegmentKey(segmentId: number): Key {
-  return dedupSegmentPrefix + keyU32(segmentId);
+  return dedupSegmentPrefix + encodeKeyU32(segmentId);
 }
 
 /** Returns the key prefix of the segment's pages. */
 export function dedupPagesPrefix(segmentId: number): Key {
-  return dedupPagePrefix + keyU32(segmentId);
+  return dedupPagePrefix + encodeKeyU32(segmentId);
 }
 
 export function dedupPageKey(segmentId: number, page: number): Key {
-  return dedupPagesPrefix(segmentId) + keyU32(page);
+  return dedupPagesPrefix(segmentId) + encodeKeyU32(page);
 }
 
 export function dedupCoverageKey(topicId: number, partition: number): Key {
-  return dedupCoveragePrefix + keyU32(topicId) + keyU16(partition);
+  return dedupCoveragePrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 export function finishTimesPrefix(topicId: number, partition: number): Key {
-  return finishTimesKind + keyU32(topicId) + keyU16(partition);
+  return finishTimesKind + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 export function consumedUntilKey(topicId: number, partition: number): Key {
-  return consumedKind + keyU32(topicId) + keyU16(partition);
+  return consumedKind + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 export function idBlockChecksPrefix(topicId: number, partition: number): Key {
-  return idChecksKind + keyU32(topicId) + keyU16(partition);
+  return idChecksKind + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 export function resultKey(topicId: number, partition: number, offset: number): Key {
-  return resultsKind + keyU32(topicId) + keyU16(partition) + keyU48(offset);
+  return resultsKind + encodeKeyU32(topicId) + encodeKeyU16(partition) + encodeKeyU48(offset);
 }
 
 /** Reads the offset from the last six bytes of a key. */
@@ -364,12 +366,12 @@ export function readTrailingKeyOffset(key: Key): number {
 
 /** Returns the key prefix of the group's leases, in one partition or in all. */
 export function leasesPrefix(topicId: number, groupId: number, partition?: number): Key {
-  const prefix = leasePrefix + keyU32(topicId) + keyU32(groupId);
-  return partition === undefined ? prefix : prefix + keyU16(partition);
+  const prefix = leasePrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
+  return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
 export function leaseKey(leasesOfPartition: Key, offset: number): Key {
-  return leasesOfPartition + keyU48(offset);
+  return leasesOfPartition + encodeKeyU48(offset);
 }
 
 export function readLeaseKey(key: Key): { partition: number; offset: number } {
@@ -378,19 +380,19 @@ export function readLeaseKey(key: Key): { partition: number; offset: number } {
 
 /** Returns the key prefix of the events that the group skips, in one partition or in all. */
 export function skippedEventsPrefix(topicId: number, groupId: number, partition?: number): Key {
-  const prefix = leftOutKind + keyU32(topicId) + keyU32(groupId);
-  return partition === undefined ? prefix : prefix + keyU16(partition);
+  const prefix = leftOutKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
+  return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
 /** Returns the key prefix of the group's parked events, in one partition or in all. */
 export function parkedPrefix(topicId: number, groupId: number, partition?: number): Key {
-  const prefix = parkedKind + keyU32(topicId) + keyU32(groupId);
-  return partition === undefined ? prefix : prefix + keyU16(partition);
+  const prefix = parkedKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
+  return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
 /** Returns the key prefix of the recent starts that count toward the group's rate limits. */
 export function rateWindowsPrefix(topicId: number, groupId: number): Key {
-  return ratePrefix + keyU32(topicId) + keyU32(groupId);
+  return ratePrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
 /**
@@ -398,8 +400,8 @@ export function rateWindowsPrefix(topicId: number, groupId: number): Key {
  * partition or in all.
  */
 export function blockersPrefix(topicId: number, groupId: number, partition?: number): Key {
-  const prefix = blockerKind + keyU32(topicId) + keyU32(groupId);
-  return partition === undefined ? prefix : prefix + keyU16(partition);
+  const prefix = blockerKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
+  return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
 export function deadLetterKeyToBlockerKey(letter: Key): Key {
@@ -411,7 +413,7 @@ export function blockerKeyToDeadLetterKey(blocker: Key): Key {
 }
 
 export function postponedKeysPrefix(topicId: number, groupId: number): Key {
-  return postponedKeyKind + keyU32(topicId) + keyU32(groupId);
+  return postponedKeyKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
 export function readSkippedEventOffset(key: Key): number {
@@ -431,7 +433,7 @@ export function decodeJsonRowValue<T>(value: Uint8Array): T {
 
 /** Returns the key prefix of the partition's fired log. */
 export function firedLogPrefix(topicId: number, partition: number): Key {
-  return firedPrefix + keyU32(topicId) + keyU16(partition);
+  return firedPrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 /** Returns the first sequence number of the fired log row with this key. */

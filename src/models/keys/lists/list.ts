@@ -10,7 +10,7 @@
  * Invariant: within a lane, positions are in list order. So the positions beyond both ends of the
  * list are free, and a span of the list is one range of rows in each lane.
  */
-import { joinKey, keyU32, keyU48 } from "../../../base/key.ts";
+import { joinKey, encodeKeyU32, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -142,7 +142,7 @@ export class List {
 }
 
 export function elementKeySuffix(lane: number, position: number): Key {
-  return keyU48(lane) + keyU32(position);
+  return encodeKeyU48(lane) + encodeKeyU32(position);
 }
 
 /**

@@ -11,7 +11,7 @@
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -89,7 +89,7 @@ export class PieceTree {
   *remainingPieces(entries = this.#root, height = this.#height): Generator<ListPiece | undefined> {
     if (height === 0) return yield* entries;
     for (const { id } of entries) {
-      if (this.#view.get(this.#prefix + keyU48(id)) === undefined) yield undefined;
+      if (this.#view.get(this.#prefix + encodeKeyU48(id)) === undefined) yield undefined;
       else yield* this.remainingPieces(this.#node(id), height - 1);
     }
   }
@@ -108,7 +108,7 @@ export class PieceTree {
   /** Writes the changed nodes; returns the state for the header. */
   save(tx: Transaction): Buffer {
     this.#changed?.forEach((entries, id) => {
-      const row = this.#prefix + keyU48(id);
+      const row = this.#prefix + encodeKeyU48(id);
       if (entries.length === 0) tx.delete(row);
       else tx.put(row, encode(entries, 0));
     });
@@ -172,7 +172,7 @@ export class PieceTree {
   #node(id: number): Entries {
     const changed = this.#changed?.get(id);
     if (changed !== undefined) return changed;
-    const row = this.#view.get(this.#prefix + keyU48(id));
+    const row = this.#view.get(this.#prefix + encodeKeyU48(id));
     if (row === undefined) throw corruptListError(`node ${id} is missing`);
     return decode(asBuffer(row), 0);
   }

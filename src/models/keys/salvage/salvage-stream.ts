@@ -3,7 +3,7 @@
  * index stays pending, as if it had been delivered once, long ago. A lost consumer is recreated
  * from its pending entries.
  */
-import { keyU48 } from "../../../base/key.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
@@ -23,7 +23,7 @@ export function salvageStream(view: ReadView, collection: Collection): SalvageRe
   const state = decodeState(collection.state);
   const groups = Array.from(rowsWithPrefix(view, `${prefix}g`), ([, row]) => {
     const group = decodeGroup(row);
-    return { ...group, rows: `${prefix}r${keyU48(group.number)}` };
+    return { ...group, rows: `${prefix}r${encodeKeyU48(group.number)}` };
   });
   const count = countRows(view, `${prefix}e`);
   let inBlocks = state.openCount;
@@ -62,7 +62,7 @@ function* partsOfGroup(view: ReadView, rows: Key): Generator<StreamPart> {
     const { name, number, seenAt } = decodeConsumer(row);
     known.add(name);
     yield { kind: "consumer", name, seenAt };
-    for (const [id] of rowsWithPrefix(view, `${rows}o${keyU48(number)}`)) {
+    for (const [id] of rowsWithPrefix(view, `${rows}o${encodeKeyU48(number)}`)) {
       if (view.get(`${rows}p${id}`) !== undefined) continue;
       yield { kind: "pending", id, consumer: name, deliveredAt: 0, deliveries: 1 };
     }

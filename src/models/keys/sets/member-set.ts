@@ -2,7 +2,7 @@
  * Stores a set as one row per member, keyed by the member's hash (u32) and then the member
  * (members.ts). The hash spreads members evenly, so a random position finds a random member.
  */
-import { keyAfterPrefix, keyU32 } from "../../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -76,7 +76,7 @@ export class MemberSet {
     let window = WINDOW_ROWS;
     const seen = new Set<Key>();
     const draw = (): Key => {
-      const member = this.#after(keyU32(random.below(2 ** 32)), random.below(window) % size);
+      const member = this.#after(encodeKeyU32(random.below(2 ** 32)), random.below(window) % size);
       if (seen.has(member)) window++;
       else seen.add(member);
       return member;
@@ -103,7 +103,7 @@ export class MemberSet {
 
   #rowOf(member: Key): Key {
     const tail = memberKeySuffix(member);
-    return this.collection.prefix + keyU32(hashOf(tail)) + tail;
+    return this.collection.prefix + encodeKeyU32(hashOf(tail)) + tail;
   }
 }
 

@@ -16,7 +16,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { keyU32, commonPrefixLength } from "../../../base/key.ts";
+import { encodeKeyU32, commonPrefixLength } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -230,7 +230,7 @@ export class RankIndex {
   }
 
   #rowOf(kind: Key, id: number): Key {
-    return this.#collection.prefix + (kind + keyU32(id));
+    return this.#collection.prefix + (kind + encodeKeyU32(id));
   }
 
   #damaged(): CronosError {

@@ -3,7 +3,7 @@
  * has a row in the group's index and a row in its consumer's index, and is counted in both.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { keyAfterPrefix, keyU48 } from "../../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { shortenLongName } from "../rows.ts";
@@ -57,7 +57,7 @@ export class ConsumerGroup {
   private constructor(stream: Stream, state: GroupState) {
     this.stream = stream;
     this.state = state;
-    this.#prefix = `${stream.prefix}r${keyU48(state.number)}`;
+    this.#prefix = `${stream.prefix}r${encodeKeyU48(state.number)}`;
   }
 
   consumer(name: Key): Consumer | undefined {
@@ -174,7 +174,7 @@ export class ConsumerGroup {
   }
 
   #ownedBy({ number }: Consumer): Key {
-    return `${this.#prefix}o${keyU48(number)}`;
+    return `${this.#prefix}o${encodeKeyU48(number)}`;
   }
 }
 

@@ -2,7 +2,7 @@
  * The id of a stream entry: milliseconds and a sequence number, 64 bits each. It is kept as its 16
  * bytes in row keys, so ids compare as strings and only unusually large ones need BigInt.
  */
-import { keyFromBytes, keyToBytes, keyU48, readKeyU48 } from "../../../base/key.ts";
+import { keyFromBytes, keyToBytes, encodeKeyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 
 export type StreamId = Key;
@@ -27,7 +27,7 @@ export const allIds: IdRange = { start: lowestId, end: highestId, count: Number.
 
 /** Encodes a number below 2^48 as the milliseconds or the sequence number of an id. */
 export function encodeIdPart(value: number): Key {
-  return `\0\0${keyU48(value)}`;
+  return `\0\0${encodeKeyU48(value)}`;
 }
 
 /**

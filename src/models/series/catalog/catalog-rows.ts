@@ -14,7 +14,13 @@
  * key and a SHA-256 of the whole follows: the whole is in the value as well.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyAfterPrefix, keyFromBytes, keyU16, keyU32, keyU8 } from "../../../base/key.ts";
+import {
+  keyAfterPrefix,
+  keyFromBytes,
+  encodeKeyU16,
+  encodeKeyU32,
+  encodeKeyU8,
+} from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
 import type { PendingMeasurementChange } from "./measurement.ts";
 
@@ -23,10 +29,10 @@ export const catalogPrefix: Key = "Sc";
 
 const NAME_KEY_BYTES_MAX = 1024;
 
-export const countersKey: Key = catalogPrefix + keyU8(0);
-export const databasePrefix: Key = catalogPrefix + keyU8(1);
-export const measurementPrefix: Key = catalogPrefix + keyU8(2);
-export const fieldPrefix: Key = catalogPrefix + keyU8(3);
+export const countersKey: Key = catalogPrefix + encodeKeyU8(0);
+export const databasePrefix: Key = catalogPrefix + encodeKeyU8(1);
+export const measurementPrefix: Key = catalogPrefix + encodeKeyU8(2);
+export const fieldPrefix: Key = catalogPrefix + encodeKeyU8(3);
 
 export interface CatalogCounters {
   readonly database: number;
@@ -86,16 +92,16 @@ export function databaseKey(name: string): Key {
 }
 
 export function measurementKey(databaseId: number, name: string): Key {
-  return measurementPrefix + keyU32(databaseId) + encodeNameKeyPart(name);
+  return measurementPrefix + encodeKeyU32(databaseId) + encodeNameKeyPart(name);
 }
 
 export function fieldKey(measurementId: number, fieldId: number): Key {
-  return measurementFieldsPrefix(measurementId) + keyU16(fieldId);
+  return measurementFieldsPrefix(measurementId) + encodeKeyU16(fieldId);
 }
 
 /** Returns the key prefix of a measurement's field rows. */
 export function measurementFieldsPrefix(measurementId: number): Key {
-  return fieldPrefix + keyU32(measurementId);
+  return fieldPrefix + encodeKeyU32(measurementId);
 }
 
 /** Returns the exclusive upper bound of the keys that start with `prefix`. */

@@ -8,7 +8,7 @@
  * `order` increases with each definition of a kind, so that they can be listed in creation order.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32, keyU8, readKeyU32 } from "../../../base/key.ts";
+import { encodeKeyU32, encodeKeyU8, readKeyU32 } from "../../../base/key.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -57,7 +57,7 @@ export class DefinitionStore<T extends object> implements DerivedState {
 
   /** The caller attaches the new object to the shard so that it is rebuilt after a rollback. */
   constructor(kind: (typeof definitionKind)[keyof typeof definitionKind], view: ReadView) {
-    this.#prefix = catalogPrefix + keyU8(kind);
+    this.#prefix = catalogPrefix + encodeKeyU8(kind);
     this.rebuild(view);
   }
 
@@ -135,6 +135,6 @@ export class DefinitionStore<T extends object> implements DerivedState {
   }
 
   #key(databaseId: number, name: string): Key {
-    return this.#prefix + keyU32(databaseId) + encodeNameKeyPart(name);
+    return this.#prefix + encodeKeyU32(databaseId) + encodeNameKeyPart(name);
   }
 }

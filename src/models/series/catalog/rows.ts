@@ -25,9 +25,9 @@ import type { Key } from "../../../base/key.ts";
 import {
   joinKey,
   keyAfterPrefix,
-  keyU32,
-  keyU48,
-  keyU8,
+  encodeKeyU32,
+  encodeKeyU48,
+  encodeKeyU8,
   readKeyU32,
   readKeyU48,
 } from "../../../base/key.ts";
@@ -99,12 +99,12 @@ export interface ChunkPosition {
 }
 
 export function chunkKey({ head, record, place }: ChunkPosition): Key {
-  return chunkPrefix + keyU32(head) + keyU48(record) + keyU32(place);
+  return chunkPrefix + encodeKeyU32(head) + encodeKeyU48(record) + encodeKeyU32(place);
 }
 
 /** Returns the key range of the stored writes (chunks) that belong to one in-memory head. */
 export function headChunksRange(head: number): KeyRange {
-  return prefixKeyRange(chunkPrefix + keyU32(head));
+  return prefixKeyRange(chunkPrefix + encodeKeyU32(head));
 }
 
 export function readChunkKey(key: Key): ChunkPosition {
@@ -116,7 +116,7 @@ export function windowStatsKey(at: WindowId): Key {
 }
 
 export function policyWindowsRange(policyId: number): KeyRange {
-  return prefixKeyRange(windowStatsPrefix + keyU32(policyId));
+  return prefixKeyRange(windowStatsPrefix + encodeKeyU32(policyId));
 }
 
 export function readWindowStatsKey(key: Key): WindowId {
@@ -124,11 +124,11 @@ export function readWindowStatsKey(key: Key): WindowId {
 }
 
 export function sealProgressKey(head: number): Key {
-  return sealProgressPrefix + keyU32(head);
+  return sealProgressPrefix + encodeKeyU32(head);
 }
 
 export function dropMarkerKey(number: number): Key {
-  return dropMarkerPrefix + keyU48(number);
+  return dropMarkerPrefix + encodeKeyU48(number);
 }
 
 export function blockDurationClassOf(distance: number): number {
@@ -196,14 +196,14 @@ export function windowRowsRange(at: WindowId): KeyRange {
 
 /** Returns the key range of a policy's blocks and newest-point rows. */
 export function policyBlocksRange(policyId: number): KeyRange {
-  return prefixKeyRange(blockPrefix + keyU32(policyId));
+  return prefixKeyRange(blockPrefix + encodeKeyU32(policyId));
 }
 
 /** Returns the key range of a window's blocks, starting at the series `fromSeries`. */
 export function windowBlocksRange(at: WindowId, fromSeries: number): KeyRange {
   const prefix = blockWindowPrefix(at);
   // Series id 0 is reserved for the newest-point rows.
-  return { start: prefix + keyU32(Math.max(1, fromSeries)), end: keyAfterPrefix(prefix) };
+  return { start: prefix + encodeKeyU32(Math.max(1, fromSeries)), end: keyAfterPrefix(prefix) };
 }
 
 /**
@@ -214,13 +214,13 @@ export function blockRangesBetween(
   at: WindowId & { readonly seriesId: number },
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): readonly KeyRange[] {
-  const prefix = blockPrefix + windowPart(at) + keyU32(at.seriesId);
+  const prefix = blockPrefix + windowPart(at) + encodeKeyU32(at.seriesId);
   const { from, to, spans } = range;
   if (from <= 0 && to >= WINDOW_OFFSET_END_NS) return [prefixKeyRange(prefix)];
   const ranges: KeyRange[] = [];
   for (const [span, length] of spanLengths.entries()) {
     if ((spans & (1 << span)) === 0) continue;
-    const start = prefix + keyU8(span);
+    const start = prefix + encodeKeyU8(span);
     const end = Math.min(to + 1, WINDOW_OFFSET_END_NS);
     ranges.push({
       start: start + offsetPart(Math.max(0, from - length)),
@@ -231,9 +231,9 @@ export function blockRangesBetween(
 }
 
 function windowPart(at: WindowId): Key {
-  return keyU32(at.policyId) + keyU32(at.startHour + HOUR_BIAS);
+  return encodeKeyU32(at.policyId) + encodeKeyU32(at.startHour + HOUR_BIAS);
 }
 
 function offsetPart(offset: number): Key {
-  return keyU8(Math.floor(offset / U48)) + keyU48(offset % U48);
+  return encodeKeyU8(Math.floor(offset / U48)) + encodeKeyU48(offset % U48);
 }

@@ -17,7 +17,7 @@
  * Writers cache the groups that they write into, and queries share a ShardGroupCache.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32, keyU48, keyU8, readKeyU48 } from "../../../base/key.ts";
+import { encodeKeyU32, encodeKeyU48, encodeKeyU8, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { catalogPrefix, countersKey, jsonBytes, prefixEnd, readJson } from "./catalog-rows.ts";
@@ -27,8 +27,8 @@ import type { RetentionPolicy } from "./retention-policy.ts";
 import type { WindowId } from "./rows.ts";
 import { HOUR_S, SECOND_NS } from "./series-time.ts";
 
-const groupPrefix: Key = catalogPrefix + keyU8(4);
-const fieldsPrefix: Key = catalogPrefix + keyU8(5);
+const groupPrefix: Key = catalogPrefix + encodeKeyU8(4);
+const fieldsPrefix: Key = catalogPrefix + encodeKeyU8(5);
 
 /** The number of seconds from the year 1 to 1970. */
 const ORIGIN_S = 62_135_596_800;
@@ -241,7 +241,7 @@ export function removeShardGroup(tx: Transaction, { policyId, from }: ShardGroup
 /** Removes the groups of a dropped policy. Policy ids are never reused. */
 export function removePolicyShardGroups(tx: Transaction, policyId: number): void {
   for (const prefix of [groupPrefix, fieldsPrefix]) {
-    const ofPolicy = prefix + keyU32(policyId);
+    const ofPolicy = prefix + encodeKeyU32(policyId);
     tx.deleteRange(ofPolicy, prefixEnd(ofPolicy));
   }
 }
@@ -265,7 +265,7 @@ function neighbour(
   policyId: number,
   where: { readonly before: number } | { readonly after: number },
 ): ShardGroup | undefined {
-  const ofPolicy = groupPrefix + keyU32(policyId);
+  const ofPolicy = groupPrefix + encodeKeyU32(policyId);
   const rows =
     "before" in where
       ? view.range(ofPolicy, groupKey(policyId, where.before), { reverse: true, limit: 1 })
@@ -289,9 +289,9 @@ function groupKey(policyId: number, from: number): Key {
 }
 
 function fieldsKey({ policyId, from }: ShardGroup, measurementId: number): Key {
-  return fieldsPrefix + groupKeySuffix(policyId, from) + keyU32(measurementId);
+  return fieldsPrefix + groupKeySuffix(policyId, from) + encodeKeyU32(measurementId);
 }
 
 function groupKeySuffix(policyId: number, from: number): Key {
-  return keyU32(policyId) + keyU48(from + SECOND_BIAS);
+  return encodeKeyU32(policyId) + encodeKeyU48(from + SECOND_BIAS);
 }

@@ -24,8 +24,8 @@ import {
   joinKey,
   keyAfterPrefix,
   encodeKeyBytes,
-  keyU32,
-  keyU8,
+  encodeKeyU32,
+  encodeKeyU8,
   readKeyBytes,
   readKeyU32,
 } from "../../../base/key.ts";
@@ -37,33 +37,33 @@ export const indexPrefix: Key = "Si";
 /** The maximum length of an escaped tag key that is stored in a row key without truncation. */
 const PART_BYTES_MAX = 800;
 
-export const countersKey: Key = indexPrefix + keyU8(0);
-const bucketPrefix = indexPrefix + keyU8(1);
-const tagsPrefix = indexPrefix + keyU8(2);
-const segmentPrefix = indexPrefix + keyU8(3);
-const segmentBlockPrefix = indexPrefix + keyU8(4);
-export const seriesCountPrefix: Key = indexPrefix + keyU8(5);
-export const newHashesPrefix: Key = indexPrefix + keyU8(6);
-export const hashLayoutKey: Key = indexPrefix + keyU8(7);
-const tombstonePrefix = indexPrefix + keyU8(8);
-export const renamedTagsPrefix: Key = indexPrefix + keyU8(9);
+export const countersKey: Key = indexPrefix + encodeKeyU8(0);
+const bucketPrefix = indexPrefix + encodeKeyU8(1);
+const tagsPrefix = indexPrefix + encodeKeyU8(2);
+const segmentPrefix = indexPrefix + encodeKeyU8(3);
+const segmentBlockPrefix = indexPrefix + encodeKeyU8(4);
+export const seriesCountPrefix: Key = indexPrefix + encodeKeyU8(5);
+export const newHashesPrefix: Key = indexPrefix + encodeKeyU8(6);
+export const hashLayoutKey: Key = indexPrefix + encodeKeyU8(7);
+const tombstonePrefix = indexPrefix + encodeKeyU8(8);
+export const renamedTagsPrefix: Key = indexPrefix + encodeKeyU8(9);
 
 export function hashBucketKey(lowestHash: number): Key {
-  return joinKey(bucketPrefix, keyU32(lowestHash));
+  return joinKey(bucketPrefix, encodeKeyU32(lowestHash));
 }
 
 export function newHashesKey(sequence: number): Key {
-  return newHashesPrefix + keyU32(sequence);
+  return newHashesPrefix + encodeKeyU32(sequence);
 }
 
 /** Returns the key of the tag block that starts with the given series. */
 export function tagBlockKey(measurementId: number, seriesId: number): Key {
-  return joinKey(tagsPrefix, keyU32(measurementId) + keyU32(seriesId));
+  return joinKey(tagsPrefix, encodeKeyU32(measurementId) + encodeKeyU32(seriesId));
 }
 
 /** Returns the key prefix of all segments of a measurement. */
 export function measurementSegmentsPrefix(measurementId: number): Key {
-  return segmentPrefix + keyU32(measurementId);
+  return segmentPrefix + encodeKeyU32(measurementId);
 }
 
 /** Returns the key prefix of all segments of a tag. `key` is a binary string. */
@@ -82,22 +82,22 @@ export function segmentBlocksPrefix(segmentKey: Key): Key {
 }
 
 export function seriesCountKey(measurementId: number): Key {
-  return seriesCountPrefix + keyU32(measurementId);
+  return seriesCountPrefix + encodeKeyU32(measurementId);
 }
 
 export function measurementTombstonesPrefix(measurementId: number): Key {
-  return tombstonePrefix + keyU32(measurementId);
+  return tombstonePrefix + encodeKeyU32(measurementId);
 }
 
 export function renamedTagsKey(measurementId: number): Key {
-  return renamedTagsPrefix + keyU32(measurementId);
+  return renamedTagsPrefix + encodeKeyU32(measurementId);
 }
 
 /** Returns the key prefixes of a measurement's rows, one for each kind of row. */
 export function measurementPrefixes(measurementId: number): readonly Key[] {
   const lists = [tagsPrefix, segmentPrefix, segmentBlockPrefix, tombstonePrefix];
   const kinds = [...lists, seriesCountPrefix, renamedTagsPrefix];
-  return kinds.map((kind) => kind + keyU32(measurementId));
+  return kinds.map((kind) => kind + encodeKeyU32(measurementId));
 }
 
 /** Returns the exclusive upper bound of the keys that start with `prefix`. */

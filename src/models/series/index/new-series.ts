@@ -3,7 +3,7 @@
  * blocks of tags for several series each, and one segment per tag key with all of its values.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32 } from "../../../base/key.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { IndexByteWriter } from "../columns/index-bytes.ts";
 import { tagKeyIfTruncated, tagSegmentsPrefix, tagBlockKey } from "./index-rows.ts";
@@ -67,7 +67,7 @@ export class NewSeriesBuffer {
         const prefix = tagSegmentsPrefix(measurementId, key);
         writeSegment(
           tx,
-          new TagSegmentWriter(prefix + keyU32(segments.number), tagKeyIfTruncated(key)),
+          new TagSegmentWriter(prefix + encodeKeyU32(segments.number), tagKeyIfTruncated(key)),
           values,
         );
         segments.onSegment(prefix);

@@ -4,7 +4,7 @@
  * instead.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32 } from "../../../base/key.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { IndexByteReader, IndexByteWriter } from "../columns/index-bytes.ts";
@@ -44,7 +44,10 @@ export function putSeriesTombstones(tx: Transaction, measurementId: number, ids:
     writer.leb(id - before);
     before = id;
   }
-  tx.put(measurementTombstonesPrefix(measurementId) + keyU32(ids[0] as number), writer.written());
+  tx.put(
+    measurementTombstonesPrefix(measurementId) + encodeKeyU32(ids[0] as number),
+    writer.written(),
+  );
 }
 
 /** The ids of deleted series, and the keys of their tombstone rows. */

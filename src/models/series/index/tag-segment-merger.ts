@@ -10,7 +10,7 @@
  * measurement was dropped, the next merge of its tag removes it.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32 } from "../../../base/key.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { MergedCursors } from "../../segments/merged-cursors.ts";
 import { segmentsToMerge } from "../../segments/segments-to-merge.ts";
@@ -136,7 +136,7 @@ export class TagSegmentMerger {
   }
 
   #begin(tx: Transaction, prefix: Key, segments: readonly TagSegment[]): Merge {
-    const key = prefix + keyU32(this.#options.nextSegment(tx));
+    const key = prefix + encodeKeyU32(this.#options.nextSegment(tx));
     return new Merge(tx, {
       key,
       segments,

@@ -13,7 +13,7 @@
  * and value lists all series of the measurement.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32, commonPrefixLength } from "../../../base/key.ts";
+import { encodeKeyU32, commonPrefixLength } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { SegmentCursor } from "../../segments/merged-cursors.ts";
@@ -185,7 +185,7 @@ export class TagSegmentWriter {
   }
 
   #endBlock(tx: Transaction): void {
-    tx.put(segmentBlocksPrefix(this.key) + keyU32(this.#blocks++), this.#entries.written());
+    tx.put(segmentBlocksPrefix(this.key) + encodeKeyU32(this.#blocks++), this.#entries.written());
     this.#entries.clear();
   }
 }
@@ -231,7 +231,7 @@ export class TagSegmentCursor implements SegmentCursor {
   #open(view: ReadView, number: number): ValueBlockReader | undefined {
     const { isInline, bytes, at, key } = this.#segment;
     if (isInline) return number === 0 ? new ValueBlockReader(bytes, at) : undefined;
-    const block = view.get(segmentBlocksPrefix(key) + keyU32(number));
+    const block = view.get(segmentBlocksPrefix(key) + encodeKeyU32(number));
     return block === undefined ? undefined : new ValueBlockReader(block);
   }
 }

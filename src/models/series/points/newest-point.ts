@@ -10,7 +10,7 @@
  * points get no row and a delete removes it. Sealing writes the row. Merging changes no points and
  * so leaves it alone.
  */
-import { keyU32 } from "../../../base/key.ts";
+import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -28,7 +28,7 @@ import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
  */
 export const POINTS_FOR_NEWEST_ROW_MIN = 4;
 
-const noSeries = keyU32(0);
+const noSeries = encodeKeyU32(0);
 const U32_MAX = 0xffffffff;
 const row = new SeriesByteWriter();
 
@@ -76,5 +76,5 @@ export function deleteNewestPoint(tx: Transaction, at: WindowId, seriesId: numbe
 }
 
 function newestKey(at: WindowId, seriesId: number): Key {
-  return blockWindowPrefix(at) + noSeries + keyU32(seriesId);
+  return blockWindowPrefix(at) + noSeries + encodeKeyU32(seriesId);
 }

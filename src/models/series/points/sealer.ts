@@ -8,7 +8,7 @@
  * ends, readers find points both in blocks and in the head. This is harmless, because both copies
  * have the head's sequence number and merge into one point.
  */
-import { keyU48Max } from "../../../base/key.ts";
+import { KEY_U48_MAX } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { WindowBlockEditor, sourceColumns, BLOCK_BYTES_PER_OPERATION } from "./block-rows.ts";
@@ -218,5 +218,5 @@ export function readSealWatermark(view: ReadView): SealWatermark {
   if (bytes === undefined) return { nextHead: 1, record: 0 };
   const reader = new SeriesByteReader(bytes);
   const nextHead = reader.integerInRange(1, U32_MAX);
-  return { nextHead, record: reader.left === 0 ? 0 : reader.integerInRange(0, keyU48Max) };
+  return { nextHead, record: reader.left === 0 ? 0 : reader.integerInRange(0, KEY_U48_MAX) };
 }

@@ -10,7 +10,7 @@
  * Background jobs (storage-maintenance.ts) run one at a time, in operations of bounded size, and
  * yield to the event loop between operations.
  */
-import { maxOf, minOf } from "../../../base/bigints.ts";
+import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
@@ -246,8 +246,8 @@ export class SeriesStorage implements DerivedState {
       let removed = 0;
       for (const window of readWindows(this.#shard.tip, policyWindowsRange(what.policyId))) {
         const start = BigInt(window.startHour) * HOUR_NS_BIG;
-        const from = Number(maxOf(what.from - start, 0n));
-        const to = Number(minOf(what.to - start, OFFSET_END_BIG));
+        const from = Number(maxBigInt(what.from - start, 0n));
+        const to = Number(minBigInt(what.to - start, OFFSET_END_BIG));
         if (from > to) continue;
         const { where, fieldIds } = what;
         const deleter = new PointDeleter({ window, seriesIds, from, to, head, where, fieldIds });

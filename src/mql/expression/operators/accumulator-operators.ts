@@ -3,7 +3,7 @@
  * single array operand.
  */
 import { must } from "../../../base/assert.ts";
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { interruptibleLoop, finishInterruptibly, shouldYieldToEventLoop } from "../../pauses.ts";
@@ -59,7 +59,7 @@ function accumulated(accumulator: ValueAccumulator, elements: readonly MaybeValu
     const add = (at: number): void => accumulator.add(elements[at]);
     return interruptibleLoop(elements.length, add, () => accumulator.result());
   }
-  countWork(elements.length);
+  countCpuWork(elements.length);
   for (const element of elements) accumulator.add(element);
   return accumulator.result();
 }

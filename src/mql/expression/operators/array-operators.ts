@@ -1,5 +1,5 @@
 /** Implements the operators that index, slice, search and build arrays. */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -74,7 +74,7 @@ export const arrayOperators: OperatorTable = {
     const visit = (): void => {
       const [k, v] = fields.next().value as Entry;
       entries.push(new Map<string, BsonValue>().set("k", k).set("v", v));
-      countWork(4);
+      countCpuWork(4);
       trackRetainedBytes(ENTRY_BYTES);
     };
     return interruptibleLoop(value.size, visit, () => entries);
@@ -257,7 +257,7 @@ function toObject(array: MaybeValue): MaybeValue {
       throw mqlError(4940400, "Key field cannot contain an embedded null byte");
     }
     result.set(key, value);
-    countWork(4 + (key.length >> 5));
+    countCpuWork(4 + (key.length >> 5));
   };
   return interruptibleLoop(array.length, visit, () => result);
 }

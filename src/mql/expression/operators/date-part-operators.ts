@@ -12,7 +12,7 @@ import {
   MINUTE_MS,
   modulo,
   SECOND_MS,
-  weekdayOf,
+  weekdayOfEpochDays,
   weekOfYear,
 } from "../../../base/calendar.ts";
 import { localTimeToInstant } from "../../../base/time-zone.ts";
@@ -54,7 +54,7 @@ const naturalParts = {
 const isoParts = {
   isoWeekYear: (_, days) => isoWeekOf(days).year,
   isoWeek: (_, days) => isoWeekOf(days).week,
-  isoDayOfWeek: (_, days) => weekdayOf(days) || 7,
+  isoDayOfWeek: (_, days) => weekdayOfEpochDays(days) || 7,
   ...partsOfClock,
 } satisfies Record<string, PartOf>;
 
@@ -71,7 +71,7 @@ export const datePartOperators: OperatorTable = {
   $second: datePart(partsOfClock.second),
   $millisecond: datePart(partsOfClock.millisecond),
   $dayOfYear: datePart((_, days) => dayOfYear(days)),
-  $dayOfWeek: datePart((_, days) => weekdayOf(days) + 1),
+  $dayOfWeek: datePart((_, days) => weekdayOfEpochDays(days) + 1),
   $week: datePart((_, days) => weekOfYear(days)),
   $isoWeekYear: datePart((_, days) => BigInt(isoWeekOf(days).year)),
   $isoWeek: datePart(isoParts.isoWeek),

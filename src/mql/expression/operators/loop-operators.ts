@@ -1,5 +1,5 @@
 /** $map, $filter and $reduce: expressions that are evaluated for each element of an array. */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
@@ -52,7 +52,7 @@ function bodyOf(value: BsonValue, scope: ExpressionScope): Body {
   return {
     fields: expression.fields,
     evaluate(document, variables) {
-      countWork(nodes);
+      countCpuWork(nodes);
       work.count();
       return expression.evaluate(document, variables);
     },
@@ -227,7 +227,7 @@ function appender(scope: ExpressionScope): (value: MaybeValue, parts: BsonArray)
     }
     for (const part of value === all.values ? parts : [value, ...parts]) {
       checkElementCount(all.values.length + part.length, "$concatArrays");
-      countWork(part.length);
+      countCpuWork(part.length);
       for (const element of part) all.push(element);
     }
     return all.values;

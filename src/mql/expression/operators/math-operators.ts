@@ -10,7 +10,7 @@ import {
   toDouble,
 } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
-import { writeDecimal } from "../../../bson/decimal.ts";
+import { packDecimal128 } from "../../../bson/decimal.ts";
 import type { Decimal, FiniteDecimal } from "../../../bson/decimal.ts";
 import { Decimal128, toBsonDouble, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -93,7 +93,9 @@ function unaryMathOperator(
       countDecimals(plain, call);
       const parts = toDecimal(value);
       // For infinity and NaN, the result is computed as a double and converted.
-      return writeDecimal(parts.kind === "finite" ? decimal(parts) : toDecimal(double(plain), 34));
+      return packDecimal128(
+        parts.kind === "finite" ? decimal(parts) : toDecimal(double(plain), 34),
+      );
     });
     return operator(argument, call);
   };
@@ -145,7 +147,7 @@ function finiteDecimals(
  */
 function resultOf(value: number, a: BsonNumber, b: BsonNumber): BsonNumber {
   const isDecimal = a instanceof Decimal128 || b instanceof Decimal128;
-  return isDecimal ? writeDecimal(toDecimal(value, 34)) : toBsonDouble(value);
+  return isDecimal ? packDecimal128(toDecimal(value, 34)) : toBsonDouble(value);
 }
 
 function logarithm(value: MaybeValue, base: MaybeValue, call: OperatorCall): MaybeValue {
@@ -164,7 +166,7 @@ function logarithm(value: MaybeValue, base: MaybeValue, call: OperatorCall): May
     throw mqlError(28759, `${text} ${showValue(base)}`);
   }
   const decimals = finiteDecimals(value, base, call);
-  if (decimals !== undefined) return writeDecimal(logToBase(...decimals));
+  if (decimals !== undefined) return packDecimal128(logToBase(...decimals));
   return resultOf(Math.log(number) / Math.log(to), value, base);
 }
 
@@ -181,7 +183,7 @@ function power(base: MaybeValue, exponent: MaybeValue, call: OperatorCall): Mayb
     throw mqlError(28764, "$pow cannot take a base of 0 and a negative exponent");
   }
   const decimals = finiteDecimals(base, exponent, call);
-  if (decimals !== undefined) return writeDecimal(powerOfDecimal(...decimals));
+  if (decimals !== undefined) return packDecimal128(powerOfDecimal(...decimals));
   if (isInteger(base) && isInteger(exponent)) {
     const whole = wholePower(BigInt(base), BigInt(exponent));
     const isLong = typeof base === "bigint" || typeof exponent === "bigint";
@@ -206,6 +208,6 @@ function angleOfPoint(y: MaybeValue, x: MaybeValue, call: OperatorCall): MaybeVa
     throw mqlError(code, `$atan2 only supports numeric types, not ${typeNameOfValue(wrong)}`);
   }
   const decimals = finiteDecimals(y, x, call);
-  if (decimals !== undefined) return writeDecimal(arcTangent2(...decimals));
+  if (decimals !== undefined) return packDecimal128(arcTangent2(...decimals));
   return resultOf(Math.atan2(toDouble(y), toDouble(x)), y, x);
 }

@@ -2,7 +2,7 @@
  * Implements $mergeObjects and the operators that get or set one field, whose name may contain "."
  * or "$".
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -107,7 +107,7 @@ function compileSetField(given: ReadonlyMap<string, BsonValue>, call: OperatorCa
 }
 
 function withValue(document: BsonDocument, name: string, value: MaybeValue): BsonDocument {
-  countWork(2 * document.size);
+  countCpuWork(2 * document.size);
   interruptIfOverBudget();
   const result = new Map(document);
   if (value === undefined) result.delete(name);

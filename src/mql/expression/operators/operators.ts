@@ -41,8 +41,8 @@ export const expressionOperators: ReadonlyMap<string, Operator> = new Map(
 );
 
 /**
- * The fixed CPU cost, in `workMeter` units, of operators that take microseconds regardless of their
- * operands.
+ * The fixed CPU cost, in `cpuWorkMeter` units, of operators that take microseconds regardless of
+ * their operands.
  */
 export const operatorCosts: ReadonlyMap<string, number> = new Map([
   ...[dateOperators, datePartOperators, dateTextOperators, regexOperators, typeOperators]

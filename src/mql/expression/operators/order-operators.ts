@@ -2,7 +2,7 @@
  * Implements $sortArray, $zip and the operators that select n elements of an array, such as
  * $firstN.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -132,7 +132,7 @@ function compileZip(argument: BsonValue, call: OperatorCall): Expression {
       rows.push(
         columns.map((column, index) => (at < column.length ? column[at] : others[index]) ?? null),
       );
-      countWork(columns.length);
+      countCpuWork(columns.length);
       trackRetainedBytes(ROW_BYTES + 8 * columns.length);
     };
     return interruptibleLoop(length, visit, () => rows);

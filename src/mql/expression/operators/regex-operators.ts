@@ -1,6 +1,6 @@
 /** Implements $regexMatch, $regexFind and $regexFindAll. */
 import { isCronosError } from "../../../base/errors.ts";
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { BsonRegex, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
@@ -17,7 +17,8 @@ import type { MaybeValue } from "../scope.ts";
 import { checkElementCount } from "../expression-limits.ts";
 
 /**
- * The CPU cost, in `workMeter` units, of starting a search and building the document for its match.
+ * The CPU cost, in `cpuWorkMeter` units, of starting a search and building the document for its
+ * match.
  */
 const MATCH_WORK = 16;
 
@@ -31,7 +32,7 @@ export const regexOperators: OperatorTable = {
     const found = matches(text, pattern)[Symbol.iterator]();
     const visit = (): boolean => {
       const { done, value } = found.next();
-      countWork(MATCH_WORK);
+      countCpuWork(MATCH_WORK);
       if (done === true || value === undefined) return done === true;
       checkElementCount(all.push(value), "$regexFindAll");
       trackRetainedBytes(measureValueMemory(value));

@@ -1,5 +1,5 @@
 /** Implements the operators that treat arrays as sets, ignoring order and duplicates. */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { LargeMap } from "../../large-map.ts";
@@ -50,7 +50,7 @@ interface Member {
 
 type ValueSet = LargeMap<Member>;
 
-/** The CPU cost, in `workMeter` units, of building a key and looking it up. */
+/** The CPU cost, in `cpuWorkMeter` units, of building a key and looking it up. */
 const MEMBER_WORK = 8;
 /** The estimated memory use of a set member, excluding the characters of its key. */
 const MEMBER_BYTES = 100;
@@ -78,7 +78,7 @@ function* setOf(
       into.add(key, { key, value });
       trackRetainedBytes(MEMBER_BYTES + key.length);
     }
-    countWork(MEMBER_WORK);
+    countCpuWork(MEMBER_WORK);
     if (shouldYieldToEventLoop()) yield undefined;
   }
   return into;
@@ -122,7 +122,7 @@ function* within(members: readonly Member[], set: ValueSet): Pausable<readonly M
   const found: Member[] = [];
   for (const member of members) {
     if (set.get(member.key) !== undefined) found.push(member);
-    countWork(MEMBER_WORK);
+    countCpuWork(MEMBER_WORK);
     if (shouldYieldToEventLoop()) yield undefined;
   }
   return found;

@@ -1,5 +1,5 @@
 /** Operators on strings, apart from regular expressions. */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { compareUtf8 } from "../../../bson/compare.ts";
@@ -124,7 +124,7 @@ function* replacedAll(text: string, find: string, by: string): Pausable<string> 
     // An empty search string matches before each character and at the end.
     if (find !== "") at = text.indexOf(find, from);
     else at = at < text.length ? at + pointLength(text, at) : -1;
-    countWork(2 + (by.length >> 5));
+    countCpuWork(2 + (by.length >> 5));
     if (shouldYieldToEventLoop()) yield undefined;
   }
   return result + parts.join("") + text.slice(from);
@@ -137,13 +137,13 @@ function pointLength(text: string, at: number): number {
 
 /** Converts only ASCII letters, as MongoDB does. */
 function lowerCase(text: string): string {
-  countWork(text.length);
+  countCpuWork(text.length);
   if (isAscii(text)) return text.toLowerCase();
   return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
 function upperCase(text: string): string {
-  countWork(text.length);
+  countCpuWork(text.length);
   if (isAscii(text)) return text.toUpperCase();
   return text.replaceAll(/[a-z]+/g, (letters) => letters.toUpperCase());
 }
@@ -272,7 +272,7 @@ function split(text: MaybeValue, separator: MaybeValue, call: OperatorCall): May
   }
   if (separator === "") throw mqlError(40087, "$split requires a non-empty separator");
   if (countedText(text, call).length <= PIECE_LENGTH) {
-    countWork(text.length >> 1);
+    countCpuWork(text.length >> 1);
     return text.split(separator);
   }
   const parts: string[] = [];
@@ -309,7 +309,7 @@ function trimming(side: "start" | "end" | "both"): Operator {
         const found = `got ${showValue(chars)} (of type ${typeNameOfValue(chars)}) instead.`;
         throw mqlError(50700, `${call.name} requires 'chars' to be a string, ${found}`);
       }
-      if (typeof chars === "string") countWork(chars.length);
+      if (typeof chars === "string") countCpuWork(chars.length);
       const removed = typeof chars === "string" ? new Set(chars) : blanks;
       let start = 0;
       let end = countedText(input, call).length;

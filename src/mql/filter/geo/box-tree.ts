@@ -4,7 +4,7 @@
  *
  *   node 1 is the root · nodes 2n and 2n + 1 are below node n · the last row has the leaves
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
 /** A bounding box: the minimum x, y and z, followed by the maximum x, y and z. */
@@ -82,7 +82,7 @@ export class BoxTree {
         boxes[(node - 1) * SIDES + side] = side < 3 ? Math.min(a, b) : Math.max(a, b);
       }
     }
-    countWork(4 + leaves);
+    countCpuWork(4 + leaves);
   }
 
   get box(): BoundingBox {
@@ -102,7 +102,7 @@ export class BoxTree {
   }
 
   #meets(node: number, { box, normal }: SearchRegion): boolean {
-    countWork(NODE_WORK);
+    countCpuWork(NODE_WORK);
     let middle = 0;
     let spread = 0;
     for (let axis = 0; axis < 3; axis++) {
@@ -123,7 +123,7 @@ export class BoxTree {
    */
   somePair(other: BoxTree, test: (own: number, others: number) => boolean): boolean {
     const visit = (a: number, b: number): boolean => {
-      countWork(NODE_WORK);
+      countCpuWork(NODE_WORK);
       for (let axis = 0; axis < 3; axis++) {
         if (this.#side(a, axis) > other.#side(b, axis + 3)) return false;
         if (this.#side(a, axis + 3) < other.#side(b, axis)) return false;

@@ -3,7 +3,7 @@
  * the ids of all cells within a cell are one range. A point is listed under its smallest cell, and
  * a line or polygon under a few cells that cover it.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
@@ -65,7 +65,7 @@ export interface CoveredRegion {
   readonly overlap: (cell: CellId) => CellOverlap;
 }
 
-/** The CPU cost, in `workMeter` units, of creating one cell and its bounds in the S2 package. */
+/** The CPU cost, in `cpuWorkMeter` units, of creating one cell and its bounds in the S2 package. */
 const CELL_WORK = 200;
 
 export function coverRegion(
@@ -76,7 +76,7 @@ export function coverRegion(
   return new RegionCoverer(limits).covering({
     cellUnionBound: () => [...bound],
     intersectsCell: ({ id }) => {
-      countWork(CELL_WORK);
+      countCpuWork(CELL_WORK);
       return overlap(id) !== "none";
     },
     containsCell: ({ id }) => overlap(id) === "wholly",

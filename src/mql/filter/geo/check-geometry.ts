@@ -6,7 +6,7 @@
  * the event loop. Its work is linear unless very many edges have overlapping boxes, and a budget
  * ends that case.
  */
-import { workMeter } from "../../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { geoFieldOf, geoChildrenOf, showGeoValue } from "./geo-value.ts";
@@ -46,14 +46,14 @@ export class ValidationBudget {
       }
     }
     this.#allowed = Math.min(this.#allowed, WORK_MAX);
-    const start = workMeter.done - this.#spent;
+    const start = cpuWorkMeter.done - this.#spent;
     const check = (): void => {
-      if (workMeter.done - start <= this.#allowed) return;
+      if (cpuWorkMeter.done - start <= this.#allowed) return;
       const text = `Polygon needs more than ${this.#allowed} steps to validate`;
       throw geoError(`${text}: use fewer rings, or fewer long edges close together`);
     };
     const fault = firstFault(polygons, (polygon) => faultOfPolygon(polygon, check));
-    this.#spent = workMeter.done - start;
+    this.#spent = cpuWorkMeter.done - start;
     return fault;
   }
 }

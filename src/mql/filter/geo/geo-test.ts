@@ -2,7 +2,7 @@
  * Compiles $geoWithin and $geoIntersects to tests on values. $box, $polygon and $center use planar
  * geometry and match only points. $centerSphere and GeoJSON use spherical geometry.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { bsonTypes, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -153,7 +153,7 @@ function withinPolygon(value: BsonValue): GeoCondition {
 
 /** Returns whether a point is in a planar polygon. Points on an edge count as inside. */
 function isInside({ x, y }: Coordinates, corners: readonly Coordinates[]): boolean {
-  countWork(corners.length / 4);
+  countCpuWork(corners.length / 4);
   let inside = false;
   let from = corners.at(-1) as Coordinates;
   for (const to of corners) {

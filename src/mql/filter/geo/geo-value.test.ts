@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { coastlineRing, polygon } from "../../../../test/support/large-shapes.ts";
-import { workMeter } from "../../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { geoFieldOf, geoValueAt, showGeoValue } from "./geo-value.ts";
 
 test("geoFieldOf() and showGeoValue() do not decode a large shape", () => {
   const bytes = encodeObject(polygon(coastlineRing(5_000)));
-  const before = workMeter.done;
+  const before = cpuWorkMeter.done;
   const value = geoValueAt(bytes, bsonTypes.document, 0);
   assert.equal(geoFieldOf(value, "type"), "Polygon");
   assert.match(showGeoValue(geoFieldOf(value, "coordinates")), /^\[ \[ \[ 30, 40 \], .*…$/);
-  assert.ok(workMeter.done - before < 1_000);
+  assert.ok(cpuWorkMeter.done - before < 1_000);
 });

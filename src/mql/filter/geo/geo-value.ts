@@ -2,7 +2,7 @@
  * Gives access to values that may be locations. Large documents and arrays stay encoded, because
  * decoding would allocate an array for each vertex and could not yield to the event loop.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { ElementCursor, endOfValue, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../../bson/types.ts";
@@ -65,7 +65,7 @@ export function geoFieldOf(value: GeoValue | undefined, name: string): GeoValue 
   if (!(value instanceof EncodedGeoValue)) return isDocument(value) ? value.get(name) : undefined;
   if (!isGeoDocument(value)) return undefined;
   let found: RawValue | undefined;
-  for (const elements = value.elements(); elements.next(); countWork(1)) {
+  for (const elements = value.elements(); elements.next(); countCpuWork(1)) {
     const mayBe = elements.nameEnd - elements.nameAt >= name.length;
     if (mayBe && elements.name === name) found = elements.toRawValue();
   }

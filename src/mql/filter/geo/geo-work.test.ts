@@ -12,7 +12,7 @@ import {
   runAssertingPauses,
   runPipelineAssertingPauses,
 } from "../../../../test/support/paused-steps.ts";
-import { workMeter } from "../../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
 import { SYNC_ATTEMPT_WORK_MAX, computeYieldingIfSlow, withYieldingEnabled } from "../../pauses.ts";
@@ -26,9 +26,9 @@ import { SphereCells } from "./sphere-cells.ts";
 const UNPAUSED_WORK_MAX = 2_000_000;
 
 function workOf(run: () => void): number {
-  const before = workMeter.done;
+  const before = cpuWorkMeter.done;
   run();
-  return workMeter.done - before;
+  return cpuWorkMeter.done - before;
 }
 
 const within = ($geometry: object) => ({ $geoWithin: { $geometry } });
@@ -52,9 +52,9 @@ test("geo conditions pause within large shapes", () => {
     const { matches } = compileFilter(documentOf({ a: condition }), { now: 0 });
     const steps = computeYieldingIfSlow(matches, encodeObject({ a }));
     for (let pauses = 0; ; pauses++) {
-      const before = workMeter.done;
+      const before = cpuWorkMeter.done;
       const { done, value } = withYieldingEnabled(undefined, () => steps.next());
-      assert.ok(workMeter.done - before < 2 * SYNC_ATTEMPT_WORK_MAX, `case ${at}`);
+      assert.ok(cpuWorkMeter.done - before < 2 * SYNC_ATTEMPT_WORK_MAX, `case ${at}`);
       if (done !== true) continue;
       assert.deepEqual([value, pauses > 3], [expected, true], `case ${at}`);
       break;

@@ -3,7 +3,7 @@
  * arc with a shape is an ordinary function; loops over the points or arcs of a shape are
  * generators.
  */
-import { workMeter } from "../../../base/work-meter.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   runWithinWorkBudget,
@@ -25,9 +25,9 @@ let sliceEnd = 0;
 
 /** Counts work, and returns true if the caller should yield. */
 export function countWorkAndCheckYield(work = 1): boolean {
-  workMeter.done += work;
-  if (workMeter.done < sliceEnd) return false;
-  sliceEnd = workMeter.done + SLICE_WORK;
+  cpuWorkMeter.done += work;
+  if (cpuWorkMeter.done < sliceEnd) return false;
+  sliceEnd = cpuWorkMeter.done + SLICE_WORK;
   return true;
 }
 
@@ -75,7 +75,7 @@ export function runWithoutYielding<T>(steps: Pausable<T>): T {
 export function runGeoSteps<T extends boolean | number | undefined>(steps: Pausable<T>): T {
   if (isInResumableCall()) return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
   if (isInterruptible()) return runWithinWorkBudget(steps);
-  for (const end = workMeter.done + UNPAUSED_WORK_MAX; workMeter.done <= end;) {
+  for (const end = cpuWorkMeter.done + UNPAUSED_WORK_MAX; cpuWorkMeter.done <= end;) {
     const step = steps.next();
     if (step.done === true) return step.value;
   }

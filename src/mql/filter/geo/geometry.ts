@@ -1,7 +1,7 @@
 /** Parses the geometries in documents and queries, which are GeoJSON or coordinate pairs. */
 import { isCronosError } from "../../../base/errors.ts";
 import { getOrCreate } from "../../../base/maps.ts";
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { Pausable } from "../../steps.ts";
 import { geoFieldOf, isGeoArray, isGeoDocument, geoChildrenOf, showGeoValue } from "./geo-value.ts";
@@ -16,7 +16,7 @@ import { pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 const POINT_WORK = 4;
-/** The CPU cost, in `workMeter` units, of creating an error with its message and stack trace. */
+/** The CPU cost, in `cpuWorkMeter` units, of creating an error with its message and stack trace. */
 const ERROR_WORK = 400;
 
 /** The points, lines and polygons on the sphere that make up a value. */
@@ -34,7 +34,7 @@ export function* parseStoredGeometry(value: GeoValue): Pausable<Geometry | undef
       yield* addGeometry(geometry, value);
     } catch (error) {
       if (!isCronosError(error)) throw error;
-      countWork(ERROR_WORK);
+      countCpuWork(ERROR_WORK);
       return undefined;
     }
     const { points, lines, polygons } = geometry;

@@ -1,5 +1,5 @@
 /** Reads the coordinates of GeoJSON lines and rings into typed arrays. */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import type { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonArray } from "../../../bson/types.ts";
@@ -17,7 +17,7 @@ import { Ring } from "./ring.ts";
  * loop.
  */
 const BATCH = 1_024;
-/** The CPU cost, in `workMeter` units, of allocating the arrays of a path. */
+/** The CPU cost, in `cpuWorkMeter` units, of allocating the arrays of a path. */
 const PATH_WORK = 30;
 
 export function* parseLineString(value: GeoValue): Pausable<Polyline> {
@@ -50,7 +50,7 @@ function* readCoordinates(list: GeoValue): Pausable<Float64Array> {
       ? encodedCoordinates(list)
       : decodedCoordinates(list as BsonArray);
   const numbers = new Float64Array(3 * count);
-  countWork(PATH_WORK);
+  countCpuWork(PATH_WORK);
   yield* inBatches(count, (from, to) => {
     for (let at = from; at < to; at++) {
       const { x, y } = next();
@@ -74,7 +74,7 @@ function decodedCoordinates(list: BsonArray): CoordinateReader {
 function encodedCoordinates(list: EncodedGeoValue): CoordinateReader {
   let count = 0;
   for (const each = list.elements(); each.next();) count++;
-  countWork(count / 4);
+  countCpuWork(count / 4);
   const elements = list.elements();
   const { buffer, byteOffset, length } = elements.bytes;
   const view = new DataView(buffer, byteOffset, length);

@@ -2,7 +2,7 @@
  * A line on the sphere: x, y and z of each vertex in one typed array, and a tree of boxes over its
  * arcs. Arc n leads from vertex n to the next one. Only arcs that a search finds become objects.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import {
   boxOfArc,
   BoxTree,
@@ -18,7 +18,7 @@ import type { Arc, Point3 } from "./sphere.ts";
 
 const LEAF_ARCS = 8;
 /**
- * The costs, in `workMeter` units, of testing a leaf's vertices against a plane, and of an exact
+ * The costs, in `cpuWorkMeter` units, of testing a leaf's vertices against a plane, and of an exact
  * test of two arcs.
  */
 const SIDES_WORK = 1;
@@ -88,7 +88,7 @@ export class Polyline {
       box[axis + 3] = high;
       squaredChord += (high - low) ** 2;
     }
-    countWork(2);
+    countCpuWork(2);
     return widenBox(box, arcBulge(squaredChord));
   }
 
@@ -97,14 +97,14 @@ export class Polyline {
     const { box, normal } = probe;
     const margin = normal === undefined ? 0 : BOX_MARGIN * vectorLength(normal);
     return this.tree.some(probe, (leaf) => {
-      countWork(2 * SIDES_WORK);
+      countCpuWork(2 * SIDES_WORK);
       for (let at = leaf * LEAF_ARCS, end = this.#lastVertexOf(leaf); at < end; at++) {
         if (normal !== undefined) {
           const from = this.dot(at, normal);
           const to = this.dot(at + 1, normal);
           if (Math.min(from, to) > margin || Math.max(from, to) < -margin) continue;
         }
-        countWork(TEST_WORK);
+        countCpuWork(TEST_WORK);
         const arc = this.arc(at);
         if (boxesOverlap(box, boxOfArc(arc)) && test(arc)) return true;
       }
@@ -137,7 +137,7 @@ export class Polyline {
     const first = Math.max(leaf * LEAF_ARCS, other === this ? own + 2 : 0);
     const end = other.#lastVertexOf(leaf);
     if (first >= end) return false;
-    countWork(SIDES_WORK);
+    countCpuWork(SIDES_WORK);
     const normal = this.#normalOf(own);
     let wasLeft = other.dot(first, normal) >= 0;
     for (let at = first; at < end; at++) {
@@ -153,10 +153,10 @@ export class Polyline {
   }
 
   #passes(own: number, other: Polyline, others: number): boolean {
-    countWork(SIDES_WORK);
+    countCpuWork(SIDES_WORK);
     const normal = other.#normalOf(others);
     if (this.dot(own, normal) >= 0 === this.dot(own + 1, normal) >= 0) return false;
-    countWork(TEST_WORK);
+    countCpuWork(TEST_WORK);
     const a = this.arc(own);
     const b = other.arc(others);
     // The box check rules out disjoint arcs on the same great circle, for which the side tests

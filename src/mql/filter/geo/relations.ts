@@ -1,6 +1,6 @@
 /** Computes spatial relations between geometries: containment, intersection and distance. */
 import { getOrCreate } from "../../../base/maps.ts";
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import type { Pausable } from "../../steps.ts";
 import { searchRegionAround } from "./box-tree.ts";
 import { everyInSteps, countWorkAndCheckYield, someInSteps } from "./geo-work.ts";
@@ -143,7 +143,7 @@ function* hasPointOf(geometry: Geometry, { points, lines, polygons }: Geometry):
 
 function isOnPointOrLine(point: Point3, geometry: Geometry): boolean {
   const { points, lines } = geometry;
-  countWork(points.length / 4);
+  countCpuWork(points.length / 4);
   const isSame = (other: Point3) =>
     Math.abs(other.x - point.x) < 2 * ANGLE_EPSILON && areSamePoint(other, point);
   if (points.some(isSame)) return true;

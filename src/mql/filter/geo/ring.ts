@@ -1,7 +1,7 @@
 /**
  * Implements rings (closed lines on the sphere) and the test for whether a ring encloses a point.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { boxesOverlap, searchRegionAround, widenBox } from "./box-tree.ts";
 import type { BoundingBox } from "./box-tree.ts";
 import { Polyline, searchRegionAlong } from "./path.ts";
@@ -38,7 +38,7 @@ export class Ring extends Polyline {
     for (let at = 1; at < this.size; at++) {
       area -= dot(cross(this.point(at - 1), this.point(at)), this.#outside);
     }
-    countWork(this.size / 4);
+    countCpuWork(this.size / 4);
     return area > 0;
   }
 
@@ -50,7 +50,7 @@ export class Ring extends Polyline {
     if (!boxesOverlap(this.box, searchRegionAround(point).box)) return false;
     let crossings = 0;
     for (const step of wayTo(this.#outside, point)) {
-      countWork(4);
+      countCpuWork(4);
       this.some(searchRegionAlong(step), (edge) => {
         if (arcsCross(step, edge)) crossings++;
         return false;
@@ -75,7 +75,7 @@ function withInside(box: BoundingBox): BoundingBox {
  */
 function oppositeOf(ring: Polyline): Point3 {
   const sum = { x: 0, y: 0, z: 0 };
-  countWork(ring.size / 8);
+  countCpuWork(ring.size / 8);
   for (let at = 1; at < ring.size; at++) {
     const { x, y, z } = ring.point(at);
     sum.x -= x;

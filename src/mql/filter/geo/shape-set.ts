@@ -2,7 +2,7 @@
  * A spatial index over unordered shapes, such as the parts of a MultiPolygon or the holes of a
  * polygon.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { BoxTree } from "./box-tree.ts";
 import type { BoundingBox, SearchRegion } from "./box-tree.ts";
 
@@ -30,7 +30,7 @@ export class ShapeSet<T extends { readonly box: BoundingBox }> {
     const keys = new Float64Array(all.map(({ box }, at) => zOrderOf(box, bounds) * INDEXES + at));
     this.#sorted = Array.from(keys.sort(), (key) => all[key % INDEXES] as T);
     this.#tree = treeOf(this.#sorted);
-    countWork(SORT_WORK * all.length);
+    countCpuWork(SORT_WORK * all.length);
   }
 
   /** Returns whether `test` passes for any shape whose box intersects the region `probe`. */

@@ -1,6 +1,6 @@
 /** Defines the cells of 2dsphere indexes, which are the S2 cells of the earth. */
 import type { s2 } from "s2js";
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
 import {
   CELLS_PER_DOCUMENT_MAX,
@@ -146,7 +146,7 @@ function regionOf(geometry: Geometry): CoveredRegion | undefined {
   const arcs = paths.flatMap((path) => [...path.arcs()]);
   const overlap = (cell: CellId): CellOverlap => {
     const { center, radius } = capOf(cell);
-    countWork(arcs.length + points.length);
+    countCpuWork(arcs.length + points.length);
     if (arcs.some((arc) => angleToArc(center, arc) <= radius)) return "partly";
     if (points.some((point) => angleBetween(center, point) <= radius)) return "partly";
     return polygons.some((polygon) => polygon.contains(center)) ? "wholly" : "none";
@@ -158,7 +158,7 @@ function boundingCap(points: readonly Point3[], paths: readonly Polyline[]): Cap
   const eachVertex = (visit: (point: Point3) => void): void => {
     for (const point of points) visit(point);
     for (const path of paths) {
-      countWork(path.size / 2);
+      countCpuWork(path.size / 2);
       for (let at = 0; at < path.size; at++) visit(path.point(at));
     }
   };

@@ -2,7 +2,7 @@
  * A hash set of a ring's vertices, with linear probing. Each slot holds a vertex index, or 0 if it
  * is empty.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import type { Polyline } from "./path.ts";
 
 const number = new Float64Array(1);
@@ -51,7 +51,7 @@ export class VertexSet {
       hash ^= hash >>> 15;
     }
     for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
-      countWork(1);
+      countCpuWork(1);
       const found = this.#slots[slot] as number;
       if (found === 0 || this.#isSame(found, path, vertex)) return slot;
       this.#check();

@@ -5,7 +5,7 @@
 import {
   BsonRegex,
   bsonTypes,
-  documentOf,
+  bsonDocumentFromFields,
   isArray,
   isDocument,
   typeNameOfCode,
@@ -52,7 +52,7 @@ function clausesIn(name: string, value: BsonValue): readonly ExplainableClause[]
     return [
       clause(specifiedAs, (_document, isMatch) => {
         const reason = `expression did ${isMatch ? "" : "not "}match`;
-        return documentOf({ operatorName: name, specifiedAs, reason });
+        return bsonDocumentFromFields({ operatorName: name, specifiedAs, reason });
       }),
     ];
   }
@@ -67,7 +67,7 @@ function fieldClauses(path: string, conditions: BsonDocument): readonly Explaina
     if (operator === "$comment" || operator === "$options") return [];
     if (operator === "$not") return [negation(path, value)];
     const options = operator === "$regex" ? conditions.get("$options") : undefined;
-    const condition = documentOf({ [operator]: value, $options: options });
+    const condition = bsonDocumentFromFields({ [operator]: value, $options: options });
     return [valueClause(path, operator, new Map([[path, condition]]))];
   });
 }
@@ -91,10 +91,10 @@ function list(
       const wanted = operatorName === "$nor" ? !isMatch : isMatch;
       const responsible = clauses.flatMap((each, index) => {
         if (each.matches(document) !== wanted) return [];
-        return [documentOf({ index, details: each.reason(document, wanted) })];
+        return [bsonDocumentFromFields({ index, details: each.reason(document, wanted) })];
       });
       const name = wanted ? "clausesSatisfied" : "clausesNotSatisfied";
-      return documentOf({ operatorName, [name]: responsible });
+      return bsonDocumentFromFields({ operatorName, [name]: responsible });
     },
   };
 }
@@ -104,7 +104,10 @@ function negation(path: string, value: BsonValue): ExplainableClause {
   return {
     matches: (document) => !inner.matches(document),
     reason: (document, isMatch) => {
-      return documentOf({ operatorName: "$not", details: inner.reason(document, !isMatch) });
+      return bsonDocumentFromFields({
+        operatorName: "$not",
+        details: inner.reason(document, !isMatch),
+      });
     },
   };
 }
@@ -112,9 +115,13 @@ function negation(path: string, value: BsonValue): ExplainableClause {
 function schemaClause(schema: BsonDocument): ExplainableClause {
   const operatorName = "$jsonSchema";
   return clause(new Map([[operatorName, schema]]), (document, isMatch) => {
-    if (isMatch) return documentOf({ operatorName, reason: "schema matched" });
+    if (isMatch) return bsonDocumentFromFields({ operatorName, reason: "schema matched" });
     const schemaRulesNotSatisfied = schemaFailureReasons(schema, documentAsRawValue(document));
-    return documentOf({ operatorName, ...schemaAnnotations(schema), schemaRulesNotSatisfied });
+    return bsonDocumentFromFields({
+      operatorName,
+      ...schemaAnnotations(schema),
+      schemaRulesNotSatisfied,
+    });
   });
 }
 
@@ -124,7 +131,7 @@ function expressionClause(value: BsonValue): ExplainableClause {
   return clause(specifiedAs, (document, isMatch) => {
     const reason = `expression did ${isMatch ? "" : "not "}match`;
     const expressionResult = expression.evaluate(document, undefined);
-    return documentOf({ operatorName: "$expr", specifiedAs, reason, expressionResult });
+    return bsonDocumentFromFields({ operatorName: "$expr", specifiedAs, reason, expressionResult });
   });
 }
 
@@ -219,19 +226,30 @@ function valueClause(
     const found = unexpandedValuesAt(document, path);
     if (operatorName === "$exists") {
       const reason = `path does ${found.length > 0 ? "" : "not "}exist`;
-      return documentOf({ ...own, reason });
+      return bsonDocumentFromFields({ ...own, reason });
     }
-    if (found.length === 0) return documentOf({ ...own, reason: "field was missing" });
+    if (found.length === 0) return bsonDocumentFromFields({ ...own, reason: "field was missing" });
     const values = takesArrays ? found : found.flatMap((each) => (isArray(each) ? each : [each]));
     const considered =
       values.length === 1 ? { consideredValue: values[0] } : { consideredValues: values };
     const isOther = types !== undefined && !values.some((each) => types.includes(bsonTypeOf(each)));
     if (isOther && !isMatch && values.length > 0) {
       const reason = "type did not match";
-      return documentOf({ ...own, reason, ...typesOf(values), ...expected(types), ...considered });
+      return bsonDocumentFromFields({
+        ...own,
+        reason,
+        ...typesOf(values),
+        ...expected(types),
+        ...considered,
+      });
     }
     const shownTypes = operatorName === "$type" ? typesOf(values) : {};
-    return documentOf({ ...own, reason: texts[isMatch ? 1 : 0], ...considered, ...shownTypes });
+    return bsonDocumentFromFields({
+      ...own,
+      reason: texts[isMatch ? 1 : 0],
+      ...considered,
+      ...shownTypes,
+    });
   });
 }
 

@@ -5,7 +5,13 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import { ElementCursor, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { bsonTypes, documentOf, isArray, isDocument, typeNameOfCode } from "../../../bson/types.ts";
+import {
+  bsonTypes,
+  bsonDocumentFromFields,
+  isArray,
+  isDocument,
+  typeNameOfCode,
+} from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue, BsonFieldValues } from "../../../bson/types.ts";
 import { canonicalKey } from "../schema/canonical.ts";
 import { documentOrEmpty, propertyNameMatcher } from "../schema/nested-keywords.ts";
@@ -35,7 +41,7 @@ export function schemaFailureReasons(
     // If the value has the wrong type, type-specific keywords such as minLength are not reported.
     if (isOtherType && typedKeywords.has(name)) continue;
     const described = describe({ name, wanted, schema, value });
-    reasons.push(documentOf({ operatorName: name, ...described }));
+    reasons.push(bsonDocumentFromFields({ operatorName: name, ...described }));
   }
   return reasons;
 }
@@ -122,7 +128,7 @@ const properties: Describe = ({ wanted, value }) => {
   const propertiesNotSatisfied = Array.from(schemas, ([propertyName, schema]) => {
     const part = found.get(propertyName);
     if (part === undefined || !isDocument(schema) || isValid(schema, part)) return undefined;
-    return documentOf({
+    return bsonDocumentFromFields({
       propertyName,
       ...schemaAnnotations(schema),
       details: schemaFailureReasons(schema, part),
@@ -141,7 +147,7 @@ const patternProperties: Describe = ({ wanted, value }) => {
     });
     if (part === undefined || !isDocument(schema)) continue;
     details.push(
-      documentOf({
+      bsonDocumentFromFields({
         propertyName: part.name,
         ...schemaAnnotations(schema),
         regexMatched,
@@ -187,11 +193,11 @@ const dependencies: Describe = ({ wanted, value }) => {
     if (isDocument(rule)) {
       if (isValid(rule, value)) continue;
       const details = schemaFailureReasons(rule, value);
-      failingDependencies.push(documentOf({ conditionalProperty, details }));
+      failingDependencies.push(bsonDocumentFromFields({ conditionalProperty, details }));
     } else {
       const missingProperties = missing(rule, value);
       if (missingProperties.length === 0) continue;
-      failingDependencies.push(documentOf({ conditionalProperty, missingProperties }));
+      failingDependencies.push(bsonDocumentFromFields({ conditionalProperty, missingProperties }));
     }
   }
   return { failingDependencies };
@@ -213,7 +219,7 @@ const items: Describe = ({ wanted, value }) => {
   const details = schemas.flatMap((schema, itemIndex) => {
     const part = parts[itemIndex];
     if (part === undefined || !isDocument(schema) || isValid(schema, part)) return [];
-    return [documentOf({ itemIndex, details: schemaFailureReasons(schema, part) })];
+    return [bsonDocumentFromFields({ itemIndex, details: schemaFailureReasons(schema, part) })];
   });
   return { details };
 };
@@ -251,7 +257,7 @@ const schemasNotSatisfied: Describe = ({ wanted, value }) => {
   const failed = schemas.flatMap((schema, index) => {
     if (!isDocument(schema) || isValid(schema, value)) return [];
     return [
-      documentOf({
+      bsonDocumentFromFields({
         index,
         ...schemaAnnotations(schema),
         details: schemaFailureReasons(schema, value),

@@ -1,11 +1,11 @@
 /** Implements JSON Schema's equality, which ignores the order of fields. */
-import { orderedKey } from "../../../bson/ordered-key.ts";
+import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 
 /** Returns a string that is the same for all equal values. */
 export function canonicalKey(value: BsonValue): string {
-  return orderedKey(withSortedFields(value));
+  return encodeOrderedKey(withSortedFields(value));
 }
 
 function withSortedFields(value: BsonValue): BsonValue {

@@ -4,7 +4,7 @@
  */
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { compareValues } from "../../../bson/compare.ts";
-import { typeClassOf } from "../../../bson/ordered-key.ts";
+import { typeSortRankOf } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, typeNameOfValue, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
@@ -133,7 +133,7 @@ function checkAscending(boundaries: BsonArray, at: number, context: StageContext
 }
 
 function classOf(value: BsonValue): number {
-  return typeClassOf(bsonTypeOf(value));
+  return typeSortRankOf(bsonTypeOf(value));
 }
 
 function defaultOf(

@@ -2,7 +2,7 @@
  * Implements $graphLookup, which recursively finds the documents of a collection that are reachable
  * from each input document.
  */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -172,7 +172,7 @@ class Search {
 
   *#addNew(values: readonly BsonValue[], into: BsonValue[]): Pausable<void> {
     for (const value of values) {
-      countWork(VALUE_WORK);
+      countCpuWork(VALUE_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
       const { collation } = this.#graph.context;
       const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
@@ -189,7 +189,7 @@ class Search {
    */
   *#step(values: readonly BsonValue[], depth: number, next: BsonValue[]): Pausable<void> {
     const { from, connectFrom, depthField, restriction, context } = this.#graph;
-    countWork(VALUE_WORK * values.length);
+    countCpuWork(VALUE_WORK * values.length);
     if (shouldYieldToEventLoop()) yield undefined;
     const all = this.#sources.find(from, this.#filter(values));
     for (const document of restriction === undefined ? all : filterDocuments(all, restriction)) {

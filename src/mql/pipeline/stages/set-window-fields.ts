@@ -1,5 +1,5 @@
 /** Implements $setWindowFields, which computes fields from a window of neighbouring documents. */
-import { keyU32, readKeyU32 } from "../../../base/key.ts";
+import { encodeKeyU32, readKeyU32 } from "../../../base/key.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -106,7 +106,7 @@ function byteKeys({ order, context }: WindowStage): Keys<string> | undefined {
     order: byteKeyOrder,
     keyOf(partition, document) {
       const start = interruptibleGroupKey(partition);
-      return start + (order?.bytesOf?.(order.keyOf(document)) ?? "") + keyU32(start.length);
+      return start + (order?.bytesOf?.(order.keyOf(document)) ?? "") + encodeKeyU32(start.length);
     },
     isSamePartition: (a, b) => b.startsWith(a.slice(0, readKeyU32(a, a.length - LENGTH_BYTES))),
   };

@@ -1,5 +1,5 @@
 /** Implements $unwind, which outputs one document for each element of an array. */
-import { countWork } from "../../../base/work-meter.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -93,7 +93,7 @@ function* unwound(documents: Steps<MqlDocument>, unwinding: Unwinding): Steps<Mq
     const isLarge = !isDecoded(given) && given.length > LARGE_VALUE_BYTES && !isPlain(unwinding);
     for (const each of unwoundOne(isLarge ? yield* decodeInSteps(given) : given, unwinding)) {
       yield each;
-      if (isDecoded(each)) countWork(2 * each.size);
+      if (isDecoded(each)) countCpuWork(2 * each.size);
       if (shouldYieldAfterDocument(each)) yield undefined;
     }
   }

@@ -4,7 +4,13 @@
  * effect.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { Binary, documentOf, toBsonDouble, isDocument, isNumeric } from "../../../bson/types.ts";
+import {
+  Binary,
+  bsonDocumentFromFields,
+  toBsonDouble,
+  isDocument,
+  isNumeric,
+} from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import type { MqlDocument } from "../../mql-document.ts";
@@ -50,7 +56,7 @@ export function compileVectorSearch(
 
 /** Wraps a search result and its score in the form that the engine passes to the stage. */
 export function scoredDocument(score: number, document: Buffer): BsonDocument {
-  return documentOf({ score: toBsonDouble(score), bytes: new Binary(0, document) });
+  return bsonDocumentFromFields({ score: toBsonDouble(score), bytes: new Binary(0, document) });
 }
 
 function* withScores(

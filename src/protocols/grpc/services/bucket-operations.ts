@@ -1,5 +1,5 @@
 /** Validates and authorizes the BSON arguments of bucket calls (see document-source.ts). */
-import { checkDocument } from "../../../bson/read.ts";
+import { validateBsonDocument } from "../../../bson/read.ts";
 import type { BucketCursorCall } from "../../../engine/documents/library/document-source.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import {
@@ -13,7 +13,7 @@ import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 export function validateBsonArguments(given: Uint8Array | string): Buffer {
   const bytes = bytesOf(given);
   const document = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  checkDocument(document);
+  validateBsonDocument(document);
   return document;
 }
 

@@ -6,7 +6,7 @@ import type {
   sendUnaryData,
 } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
@@ -61,7 +61,7 @@ export function dataServiceHandlers(
     DirectCall: callHandler((operation) => {
       engine.shards?.locator?.checkCurrent();
       if (directOperationPattern.test(operation)) return;
-      throw invalidArgument("Operation", operation, "one that any shard can run");
+      throw invalidArgumentError("Operation", operation, "one that any shard can run");
     }),
     Locate: locateHandler(engine),
     WatchMap: watchHandler(engine, live),

@@ -3,7 +3,7 @@
  * not access is reported as nonexistent.
  */
 import type { handleUnaryCall } from "@grpc/grpc-js";
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import {
@@ -25,7 +25,7 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
     const serve = unaryHandler(async ({ arguments: args }: DataRequest) => {
       const account = authenticateCaller(engine, call);
       if (args.length > SHARD_LOOKUP_TARGETS_MAX) {
-        throw invalidArgument(
+        throw invalidArgumentError(
           "Number of Locate arguments",
           args.length,
           `at most ${SHARD_LOOKUP_TARGETS_MAX}`,

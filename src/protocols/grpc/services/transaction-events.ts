@@ -3,7 +3,7 @@
  * commit.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import type { Bytes } from "../../../engine/keys/zmap-api.ts";
 import {
   deliveryOperations,
@@ -64,7 +64,8 @@ export async function runEventOperation(
     case "events.startBatch": {
       const children = decodedEvents(args.bytes(1));
       const [join] = decodedEvents(args.bytes(2));
-      if (join === undefined) throw invalidArgument("events.startBatch join", join, "an event");
+      if (join === undefined)
+        throw invalidArgumentError("events.startBatch join", join, "an event");
       const topics = new Set([join, ...children].map(({ topic }) => topic));
       for (const topic of topics) authorizeOperation(change, eventOperations.publish, [{ topic }]);
       const onFailure = args.word(3, ["continue", "cancel-rest"]);

@@ -6,7 +6,7 @@
  *   held ── idle for a minute, 1000 newer cursors, or shutdown ──> closed
  */
 import { CronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -64,7 +64,8 @@ export class PageCursors {
       held.place.caller.namespace === place.caller.namespace &&
       held.place.caller.account === place.caller.account;
     if (held === undefined || !isOwn) {
-      if (!/^[\w-]{20}$/.test(name)) throw invalidField("after", name, "a page token from next");
+      if (!/^[\w-]{20}$/.test(name))
+        throw invalidFieldError("after", name, "a page token from next");
       const text =
         "Page token has expired after a minute, or was already used: start from the first page";
       throw new CronosError("NOT_FOUND", text);

@@ -3,7 +3,7 @@
  * the body. Values are extended JSON. Errors name the field: "Invalid body.limit -1: expected …".
  */
 import type { CronosError } from "../../../base/errors.ts";
-import { invalidField, describeValidNames } from "../../../base/invalid-argument.ts";
+import { invalidFieldError, describeValidNames } from "../../../base/invalid-argument.ts";
 import { decodeUserText } from "../../../base/plain-text.ts";
 import {
   parseExtendedDocument,
@@ -57,7 +57,7 @@ export class RequestFields {
     const fields = parseExtendedDocument(text, { what: "Body", isQuery: true });
     for (const name of fields.keys()) {
       if (!known.includes(name))
-        throw invalidField(`body.${name}`, undefined, describeValidNames(name, known));
+        throw invalidFieldError(`body.${name}`, undefined, describeValidNames(name, known));
     }
     return new RequestFields("body", fields);
   }
@@ -108,11 +108,15 @@ export class RequestFields {
   /** Returns `value`, or throws INVALID_ARGUMENT if the required field is missing. */
   required<T>(name: string, value: T | undefined): T {
     if (value !== undefined) return value;
-    throw invalidField(`${this.#location}.${name}`, undefined, "a value, it is required");
+    throw invalidFieldError(`${this.#location}.${name}`, undefined, "a value, it is required");
   }
 
   #refusal(name: string, expected: string): CronosError {
-    return invalidField(`${this.#location}.${name}`, toDisplayValue(this.value(name)), expected);
+    return invalidFieldError(
+      `${this.#location}.${name}`,
+      toDisplayValue(this.value(name)),
+      expected,
+    );
   }
 }
 

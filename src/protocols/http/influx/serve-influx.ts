@@ -3,7 +3,7 @@
  * they have their own body parsing and error format.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { Cancellation } from "../../../base/cancellation.ts";
+import { CancellationSource } from "../../../base/cancellation.ts";
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { isCronosError } from "../../../base/errors.ts";
@@ -76,7 +76,7 @@ function addRoutes(
     onRequest: (request, _reply, done) => {
       const route = hasLargeBody(request.headers) ? routeOf(routes, request) : undefined;
       if (route === undefined || route.isOpen === true) return done();
-      authenticateCaller(requestOf(request, new Cancellation()), backend.access).then(
+      authenticateCaller(requestOf(request, new CancellationSource()), backend.access).then(
         () => done(),
         done,
       );
@@ -99,7 +99,7 @@ async function handleRequest(
   if (request.method === "OPTIONS") return { status: 200 };
   const route = routeOf(routes, request);
   if (route === undefined) return notAllowed(routes);
-  const gone = new Cancellation();
+  const gone = new CancellationSource();
   reply.raw.on("close", () => {
     if (!reply.raw.writableFinished) gone.abort();
   });

@@ -1,5 +1,5 @@
 /** Defines and parses the filters for events and dead letters, in query strings and in bodies. */
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { EventState } from "../../../engine/events/events-api.ts";
 import type { EventFilter } from "../../../engine/monitor/filter.ts";
 import { unfinishedStates } from "../../../engine/monitor/bulk-task.ts";
@@ -82,7 +82,7 @@ function statesOf(list: string, field: string): EventState[] {
     const state = eventStates.find((each) => each === word);
     if (state !== undefined) return [state];
     if (Object.hasOwn(stateAliases, word)) return stateAliases[word] ?? [];
-    throw invalidField(
+    throw invalidFieldError(
       field,
       given,
       `one of ${[...eventStates, ...Object.keys(stateAliases)].join(", ")}`,

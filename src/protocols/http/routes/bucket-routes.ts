@@ -1,6 +1,6 @@
 /** The routes that manage buckets and their indexes. */
 import { CronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -148,7 +148,7 @@ const configureBucket = defineRoute({
       const known = before.options.collation;
       if (collation !== undefined && !(known !== undefined && areEqual(collation, known))) {
         const expected = "the one that the bucket was created with";
-        throw invalidField("body.collation", plain(collation), expected);
+        throw invalidFieldError("body.collation", plain(collation), expected);
       }
       documents.changeBucket(context, bucket, others);
     }
@@ -172,7 +172,7 @@ function enumField<T extends string>(
   const text = fields.text(name);
   const found = known.find((each) => each === text);
   if (text === undefined || found !== undefined) return found;
-  throw invalidField(`body.${name}`, text, `one of ${known.join(", ")}`);
+  throw invalidFieldError(`body.${name}`, text, `one of ${known.join(", ")}`);
 }
 
 const dropBucket = defineRoute({
@@ -283,7 +283,7 @@ const dropIndex = defineRoute({
   async handle({ params: { bucket, name } }, backend) {
     const place = openScopedDocuments(backend);
     // Reject "*", which the engine would treat as a request to drop all indexes.
-    if (name === "*") throw invalidField("path.name", name, "the name of one index");
+    if (name === "*") throw invalidFieldError("path.name", name, "the name of one index");
     await place.settled(place.documents.dropIndexes(place.context, bucket, name));
     return okResponse({ deleted: true });
   },

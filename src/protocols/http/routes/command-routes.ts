@@ -1,6 +1,6 @@
 /** The route that runs Redis commands over HTTP, for the console and the shell. */
 import { CronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { CommandWords } from "../../resp/connectionless-commands.ts";
 import { decodeBase64Field } from "../event-json.ts";
@@ -56,7 +56,8 @@ function wordsOf(command: unknown, field: string): CommandWords {
   const isList = Array.isArray(command) && command.length <= WORDS_MAX;
   const given: readonly unknown[] = isList ? command : [];
   const [name, ...args] = given.map((word, at) => bytesOf(word, `${field}.${at}`));
-  if (name === undefined) throw invalidField(field, command, `a list of 1 to ${WORDS_MAX} words`);
+  if (name === undefined)
+    throw invalidFieldError(field, command, `a list of 1 to ${WORDS_MAX} words`);
   return [name, ...args];
 }
 
@@ -73,5 +74,5 @@ function bytesOf(word: unknown, field: string): Buffer {
   if (typeof base64 === "string" && Object.keys(others).length === 0) {
     return decodeBase64Field(base64, `${field}.base64`);
   }
-  throw invalidField(field, word, 'a string, a number below 2^53 or {"base64": "…"}');
+  throw invalidFieldError(field, word, 'a string, a number below 2^53 or {"base64": "…"}');
 }

@@ -3,7 +3,7 @@
  * parameters and, for long queries, a POST route with the same fields in the body.
  */
 import type { CronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { FindRequest } from "../../../engine/documents/documents-api.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
@@ -155,7 +155,7 @@ const find: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
   const after = fields.text("after");
   const pageSize = fields.count("pageSize", 1);
   if ((pageSize ?? after) !== undefined && form.format === "ndjson") {
-    throw invalidField("query.format", form.format, "json, the only format with pages");
+    throw invalidFieldError("query.format", form.format, "json, the only format with pages");
   }
   if (after !== undefined) {
     checkNextPage(fields);
@@ -180,7 +180,7 @@ function checkNextPage(fields: RequestFields): void {
   const others = Object.keys(findFields).filter((name) => name !== "after" && name !== "pageSize");
   const other = others.find((name) => fields.has(name));
   if (other !== undefined)
-    throw invalidField(other, undefined, "only pageSize together with after");
+    throw invalidFieldError(other, undefined, "only pageSize together with after");
 }
 
 function isNdjson({ format }: QueryRequest["form"], accept: string): boolean {

@@ -1,7 +1,7 @@
 /** The routes that insert documents, and that read, change or delete one document by its _id. */
 import { Readable } from "node:stream";
 import { CronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { decodeUserText } from "../../../base/plain-text.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended-json.ts";
 import { readDocument } from "../../../bson/read.ts";
@@ -174,7 +174,7 @@ const replaceDocument = defineRoute({
     const { bucket } = params;
     const update = bodyOf(body);
     if (isOperators(update)) {
-      throw invalidField("body", undefined, "a whole document; PATCH takes update operators");
+      throw invalidFieldError("body", undefined, "a whole document; PATCH takes update operators");
     }
     const filter = await idFilter(place, params);
     const request = { bucket, filter, update, isMulti: false, isUpsert: true };

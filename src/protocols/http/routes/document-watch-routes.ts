@@ -1,5 +1,5 @@
 /** The route that streams the changes of a bucket's documents. */
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { streamChanges } from "../documents/change-stream.ts";
 import { bucketParams, formatFields, jsonStyleOf } from "../documents/document-schemas.ts";
@@ -46,7 +46,8 @@ const watchDocuments = defineRoute({
     const { format, after = lastEventId === "" ? undefined : lastEventId } = query;
     const isNdjson =
       format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
-    if (format === "json") throw invalidField("query.format", format, "ndjson, or none for SSE");
+    if (format === "json")
+      throw invalidFieldError("query.format", format, "ndjson, or none for SSE");
     const feed = place.documents.watch(place.context, { bucket, after });
     try {
       // Wait until the watch's registration is durable, because its resume token is not valid

@@ -1,7 +1,7 @@
 /** The routes that look up, list, cancel and reschedule stored events. */
 import type { ChangedEvents } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import {
@@ -242,5 +242,5 @@ function rescheduled({ changed, ...where }: ChangedEvents): ValueOf<typeof Resch
 function newTime(body: Parameters<typeof parseDueTime>[0], clock: Clock): number {
   const at = parseDueTime(body, { now: clock.now(), field: "body" });
   if (at !== undefined) return at;
-  throw invalidField("body.at", undefined, "at or delayMs");
+  throw invalidFieldError("body.at", undefined, "at or delayMs");
 }

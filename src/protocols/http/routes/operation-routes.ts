@@ -1,6 +1,6 @@
 /** The routes for operators: health, metrics, statistics, the cluster, retention and backups. */
 import { CronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { RetentionOptions } from "../../../engine/events/retention-api.ts";
 import type { EngineStats } from "../../../engine/common/metrics.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
@@ -346,10 +346,10 @@ const getBackup = defineRoute({
       throw new CronosError("NOT_FOUND", "The database is not stored on disk");
     }
     if ((index === undefined) !== (chain === undefined)) {
-      throw invalidField("query.checksum", chain, "a checksum with since, and none without");
+      throw invalidFieldError("query.checksum", chain, "a checksum with since, and none without");
     }
     if (shards !== undefined && (index === undefined || !shardEnds.test(shards))) {
-      throw invalidField(
+      throw invalidFieldError(
         "query.shards",
         shards,
         "shard:record:checksum with commas between, and since",

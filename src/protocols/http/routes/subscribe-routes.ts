@@ -3,7 +3,7 @@
  * their id.
  */
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { EncodedSubscribeOptions } from "../../../engine/events/encoded-events.ts";
 import { resumeIdField } from "../../../engine/events/resume-position-tracker.ts";
@@ -120,7 +120,7 @@ async function open(
   } catch (thrown) {
     if (!isCronosError(thrown) || thrown.details["field"] !== resumeIdField) throw thrown;
     const expected = `the id of a message from topic ${options.topic}, subscribed without a group`;
-    throw invalidField("header Last-Event-ID", options.resumeId, expected);
+    throw invalidFieldError("header Last-Event-ID", options.resumeId, expected);
   }
 }
 

@@ -19,7 +19,7 @@ import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../
 import type { Route } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
 import { groupNameSchema } from "./group-routes.ts";
-import { invalidField } from "../../../base/invalid-argument.ts";
+import { invalidFieldError } from "../../../base/invalid-argument.ts";
 
 const params = object({ id: string({ description: "Number of the task", maxLength: 10 }) });
 
@@ -149,7 +149,7 @@ export const taskRoutes = [...routesNamed("Task"), ...routesNamed("Job").map(asF
 
 function numberOf(id: string): number {
   if (/^\d+$/.test(id)) return Number(id);
-  throw invalidField("path.id", id, "the number of a task");
+  throw invalidFieldError("path.id", id, "the number of a task");
 }
 
 function taskJson(task: BulkTask): object {

@@ -1,7 +1,7 @@
 /**
  * Implements the bulkWrite command, which mixes inserts, updates and deletes across collections.
  */
-import { documentOf } from "../../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type {
@@ -150,7 +150,7 @@ function runUpdate(place: StatementContext, statement: Statement): MaybePromise<
   });
   return andThen(result, ({ matched, modified, upsertedId, isRepeated }) => {
     const isNew = upsertedId !== undefined;
-    const upserted = isNew ? documentOf({ _id: upsertedId }) : undefined;
+    const upserted = isNew ? bsonDocumentFromFields({ _id: upsertedId }) : undefined;
     return {
       shown: { n: isNew ? 1 : matched, nModified: modified, upserted },
       counted: { nMatched: matched, nModified: modified, nUpserted: isNew ? 1 : 0 },
@@ -200,7 +200,7 @@ function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
         }
         if (outcome.isRepeated === true) repeated.push(idx);
         if (args.flag("errorsOnly") === true) return;
-        outcomes.set(idx, documentOf({ ok: 1, idx, ...outcome.shown }));
+        outcomes.set(idx, bsonDocumentFromFields({ ok: 1, idx, ...outcome.shown }));
       });
     },
   });
@@ -208,12 +208,12 @@ function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
     for (const error of found) {
       const { index: idx, ...rest } = Object.fromEntries(error);
       const nModified = statements[Number(idx)]?.kind === "update" ? 0 : undefined;
-      outcomes.set(Number(idx), documentOf({ ok: 0, idx, ...rest, n: 0, nModified }));
+      outcomes.set(Number(idx), bsonDocumentFromFields({ ok: 0, idx, ...rest, n: 0, nModified }));
     }
     const ordered = [...outcomes].toSorted(([a], [b]) => a - b);
     const source = new ArrayBatchSource(ordered.map(([, outcome]) => encodeDocument(outcome)));
     const retriedStmtIds = omitIfEmpty(repeated);
-    const others = documentOf({ nErrors: found.length, ...counts, retriedStmtIds });
+    const others = bsonDocumentFromFields({ nErrors: found.length, ...counts, retriedStmtIds });
     const ns = "admin.$cmd.bulkWrite";
     return replyWithCursor(call, { ns, source, batchSize: size(args), others });
   });

@@ -1,6 +1,6 @@
 /** Implements the `index` option of collMod, which changes the options of an index. */
 import { areEqual } from "../../../bson/compare.ts";
-import { documentOf, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type {
   IndexChange,
@@ -66,7 +66,7 @@ function answerOf(change: IndexChange, before: IndexInfo | undefined): BsonDocum
   const { isUnique: wasUnique = false, preparesUnique: wasPrepared = false } = before ?? {};
   const hasTime = expireAfterSeconds !== undefined;
   const isPreparedAnew = !wasUnique && preparesUnique === !wasPrepared;
-  return documentOf({
+  return bsonDocumentFromFields({
     expireAfterSeconds_old: hasTime ? before?.expireAfterSeconds : undefined,
     expireAfterSeconds_new: expireAfterSeconds,
     hidden_old: isHidden === undefined ? undefined : (before?.isHidden ?? false),

@@ -1,6 +1,6 @@
 /** Implements create, drop, renameCollection, collMod and listCollections. */
 import { areEqual } from "../../../bson/compare.ts";
-import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type {
@@ -72,7 +72,7 @@ function clusteredIndexOf(args: FieldReader): BsonDocument {
   for (const name of spec.keys()) fields.checkName(name, ["v", "key", "unique", "name"]);
   const key = fields.document("key") ?? fields.missing("key");
   const unique = fields.flag("unique") ?? fields.missing("unique");
-  if (!areEqual(key, documentOf({ _id: 1 }))) {
+  if (!areEqual(key, bsonDocumentFromFields({ _id: 1 }))) {
     const text = "The clusteredIndex option is only supported for key: {_id: 1}";
     throw mqlError("InvalidIndexSpecificationOption", text);
   }
@@ -80,7 +80,7 @@ function clusteredIndexOf(args: FieldReader): BsonDocument {
     const text = "The clusteredIndex option requires unique: true to be specified";
     throw mqlError("InvalidIndexSpecificationOption", text);
   }
-  return documentOf({ v: 2, key, name: fields.text("name") ?? "_id_", unique });
+  return bsonDocumentFromFields({ v: 2, key, name: fields.text("name") ?? "_id_", unique });
 }
 
 function create({ args, client, context }: CommandCall): MaybePromise<CommandReply> {
@@ -115,7 +115,7 @@ function drop({ args, client, context }: CommandCall): BsonDocument {
     ? undefined
     : documents.listIndexes(context, bucket).length + 1;
   documents.dropBucket(context, bucket);
-  return documentOf({ nIndexesWas, ns: `${args.database}.${bucket}` });
+  return bsonDocumentFromFields({ nIndexesWas, ns: `${args.database}.${bucket}` });
 }
 
 interface Renaming {
@@ -183,7 +183,7 @@ function collMod(call: CommandCall): MaybePromise<CommandReply> {
  * undefined if there are no such changes.
  */
 function changedOthers({ options }: BucketInfo, args: FieldReader): BsonDocument | undefined {
-  const withImages = documentOf({ [images]: args.document(images) });
+  const withImages = bsonDocumentFromFields({ [images]: args.document(images) });
   const given = [...withImages, ...changedCappedLimits(options, args)];
   return given.length === 0 ? undefined : new Map([...(options.others ?? []), ...given]);
 }
@@ -205,7 +205,9 @@ function listCollections(call: CommandCall): MaybePromise<CommandReply> {
     .filter(matches)
     .map((document) => {
       if (!isNameOnly) return encodeDocument(document);
-      return encodeDocument(documentOf({ name: document.get("name"), type: document.get("type") }));
+      return encodeDocument(
+        bsonDocumentFromFields({ name: document.get("name"), type: document.get("type") }),
+      );
     });
   const cursor = args.document("cursor") ?? new Map<string, BsonValue>();
   const batchSize = FieldReader.of("listCollections.cursor", cursor).count("batchSize");
@@ -217,17 +219,22 @@ function describe(info: BucketInfo): BsonDocument {
   const { name, uuid, options } = info;
   const shown = describeCollectionOptions(options);
   if (isViewInfo(info)) {
-    return documentOf({ name, type: "view", options: shown, info: documentOf({ readOnly: true }) });
+    return bsonDocumentFromFields({
+      name,
+      type: "view",
+      options: shown,
+      info: bsonDocumentFromFields({ readOnly: true }),
+    });
   }
   if (isTimeseries(options)) {
-    const readOnly = documentOf({ readOnly: false });
-    return documentOf({ name, type: "timeseries", options: shown, info: readOnly });
+    const readOnly = bsonDocumentFromFields({ readOnly: false });
+    return bsonDocumentFromFields({ name, type: "timeseries", options: shown, info: readOnly });
   }
-  return documentOf({
+  return bsonDocumentFromFields({
     name,
     type: "collection",
     options: shown,
-    info: documentOf({ readOnly: false, uuid: new Binary(4, uuid) }),
+    info: bsonDocumentFromFields({ readOnly: false, uuid: new Binary(4, uuid) }),
     idIndex: shown.has(clusteredIndex) ? undefined : describeIdIndex(options),
   });
 }

@@ -1,6 +1,6 @@
 /** Implements getMore and killCursors. */
 import { isCronosError } from "../../../base/errors.ts";
-import { documentOf, typeNameOfValue } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -90,7 +90,7 @@ function killCursors({ args, client }: CommandCall): CommandReply {
     }
     (client.server.cursors.end(id, client.account) ? killed : missing).push(id);
   }
-  return documentOf({
+  return bsonDocumentFromFields({
     cursorsKilled: killed,
     cursorsNotFound: missing,
     cursorsAlive: [],

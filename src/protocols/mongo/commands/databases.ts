@@ -1,5 +1,5 @@
 /** Implements listDatabases and dropDatabase. */
-import { documentOf } from "../../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
@@ -49,14 +49,14 @@ async function listDatabases(call: CommandCall): Promise<BsonDocument> {
   const isNameOnly = args.flag("nameOnly") === true;
   let total = 0;
   const databases = await mapInOrder(databasesFor(call), async (name) => {
-    if (isNameOnly) return documentOf({ name });
+    if (isNameOnly) return bsonDocumentFromFields({ name });
     const inDatabase = { ...call, context: context.inNamespace(name) };
     const { bytes, indexBytes } = await databaseStatistics(inDatabase);
     const sizeOnDisk = bytes + indexBytes;
     total += sizeOnDisk;
-    return documentOf({ name, sizeOnDisk: bsonInteger(sizeOnDisk), empty: false });
+    return bsonDocumentFromFields({ name, sizeOnDisk: bsonInteger(sizeOnDisk), empty: false });
   });
-  return documentOf({
+  return bsonDocumentFromFields({
     databases: databases.filter(matches),
     totalSize: isNameOnly ? undefined : bsonInteger(total),
     totalSizeMb: isNameOnly ? undefined : bsonInteger(Math.floor(total / 2 ** 20)),

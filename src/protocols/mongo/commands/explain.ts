@@ -1,5 +1,5 @@
 /** Implements the explain command, which reports a query's plan and execution statistics. */
-import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
+import { BsonDate, bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
   ExplainRequest,
@@ -82,9 +82,9 @@ export function explainQuery(
   const filter = "filter" in request ? request.filter : undefined;
   const explanation = client.server.documents.explain(context, { ...request, isRun });
   return andThen(explanation, (found) =>
-    documentOf({
+    bsonDocumentFromFields({
       explainVersion: "1",
-      queryPlanner: documentOf({
+      queryPlanner: bsonDocumentFromFields({
         namespace,
         parsedQuery: filter ?? new Map<string, BsonValue>(),
         indexFilterSet: false,
@@ -93,7 +93,7 @@ export function explainQuery(
       }),
       executionStats: isRun ? executionStats(found, verbosity, request) : undefined,
       command,
-      serverInfo: documentOf({
+      serverInfo: bsonDocumentFromFields({
         host: client.server.publicAddress ?? client.connection.reachedAt,
         version: serverVersion,
         localTime: new BsonDate(client.server.clock.now()),
@@ -108,7 +108,7 @@ function executionStats(
   { isCount = false }: ExplainRequest,
 ): BsonDocument {
   const { documentsReturned = 0, durationMs = 0, keysExamined = 0, documentsExamined = 0 } = found;
-  return documentOf({
+  return bsonDocumentFromFields({
     executionSuccess: true,
     nReturned: isCount ? 0 : bsonInteger(documentsReturned),
     executionTimeMillis: Math.round(durationMs),

@@ -2,7 +2,7 @@
  * Implements configureFailPoint, which is available only if fail points are enabled. See
  * fail-points.ts.
  */
-import { documentOf } from "../../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { serverOperation } from "../access.ts";
 import type { CommandDefinitions } from "../command.ts";
@@ -19,7 +19,7 @@ export const failPointCommands: CommandDefinitions = {
       }
       const name = args.text(args.name) ?? args.missing(args.name);
       failPoints.configure(name, args.value("mode"), args.document("data"));
-      return documentOf({ count: 0 });
+      return bsonDocumentFromFields({ count: 0 });
     },
   },
 };

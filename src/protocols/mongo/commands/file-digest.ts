@@ -1,7 +1,7 @@
 /** Implements filemd5, with which older drivers verify a file that they have written to GridFS. */
 import { createHash } from "node:crypto";
 import { readField } from "../../../bson/read.ts";
-import { Binary, documentOf } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -20,8 +20,8 @@ async function fileDigest(call: CommandCall): Promise<CommandReply> {
   const { args, context, client } = call;
   const id = args.value(args.name) ?? null;
   const bucket = chunksOf(call);
-  const filter = documentOf({ files_id: id });
-  const sort = documentOf({ files_id: 1, n: 1 });
+  const filter = bsonDocumentFromFields({ files_id: id });
+  const sort = bsonDocumentFromFields({ files_id: 1, n: 1 });
   const { documents } = client.server;
   const cursor = await documents.find(context, { bucket, filter, sort });
   try {
@@ -44,7 +44,7 @@ async function digestOf(cursor: DocumentCursor): Promise<CommandReply> {
       count++;
     }
   }
-  return documentOf({ numChunks: count, md5: hash.digest("hex") });
+  return bsonDocumentFromFields({ numChunks: count, md5: hash.digest("hex") });
 }
 
 export const fileCommands: CommandDefinitions = {

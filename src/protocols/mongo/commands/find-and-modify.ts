@@ -1,6 +1,6 @@
 /** Implements findAndModify, which updates or deletes one document and returns it. */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
-import { documentOf } from "../../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type {
   FindAndModifyRequest,
@@ -55,7 +55,7 @@ function fail(text: string): never {
 function answerOf(request: FindAndModifyRequest, result: FindAndModifyResult): CommandReply {
   const { matched, upsertedId, document, isRepeated } = result;
   const isUpdate = request.update !== undefined;
-  const changed = documentOf({
+  const changed = bsonDocumentFromFields({
     n: upsertedId === undefined ? matched : 1,
     updatedExisting: isUpdate ? matched > 0 : undefined,
     upserted: upsertedId,

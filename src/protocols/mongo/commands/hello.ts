@@ -4,7 +4,7 @@
  * sessions, transactions and change streams only with replica sets. In a cluster each node is a
  * member, and followers proxy all other commands to the leader.
  */
-import { BsonDate, documentOf, isDocument, ObjectId } from "../../../bson/types.ts";
+import { BsonDate, bsonDocumentFromFields, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { leaderOf } from "../../../cluster/cluster-view.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -44,10 +44,10 @@ async function hello(
   const { isLeading, ...member } = replicaSetMembership(client);
   const version = server.topology?.version;
   if (waiting !== undefined) client.awaitedVersion = version;
-  return documentOf({
+  return bsonDocumentFromFields({
     ...(args.value("helloOk") === true ? { helloOk: true } : {}),
     [isOld ? "ismaster" : "isWritablePrimary"]: isLeading,
-    topologyVersion: version && documentOf({ ...version }),
+    topologyVersion: version && bsonDocumentFromFields({ ...version }),
     ...member,
     secondary: server.topology?.state === "secondary",
     maxBsonObjectSize: DOCUMENT_BYTES_MAX,
@@ -59,7 +59,7 @@ async function hello(
     minWireVersion: 0,
     maxWireVersion: WIRE_VERSION,
     readOnly: false,
-    lastWrite: documentOf({ lastWriteDate: new BsonDate(server.time.now) }),
+    lastWrite: bsonDocumentFromFields({ lastWriteDate: new BsonDate(server.time.now) }),
     compression: known.length === 0 ? undefined : known,
     saslSupportedMechs: args.has("saslSupportedMechs") ? ["SCRAM-SHA-256"] : undefined,
     speculativeAuthenticate: speculation,

@@ -1,6 +1,6 @@
 /** Implements createIndexes, listIndexes and dropIndexes. */
 import { encodeDocument } from "../../../bson/write.ts";
-import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
   BucketInfo,
@@ -90,7 +90,7 @@ function createIndexes({ args, client, context }: CommandCall): MaybePromise<Com
   const request = { bucket, indexes: requests, maxTimeMs: readMaxTimeMs(args) };
   const made = client.server.documents.createIndexesWithin(context, request);
   return andThen(made, ({ before, after, isNewBucket }) =>
-    documentOf({
+    bsonDocumentFromFields({
       numIndexesBefore: before,
       numIndexesAfter: after,
       createdCollectionAutomatically: before === after ? undefined : isNewBucket,
@@ -152,7 +152,7 @@ function dropIndexes({ args, client, context }: CommandCall): BsonDocument {
     nIndexesWas ??= before;
   }
   const msg = index === "*" ? "non-_id indexes dropped for collection" : undefined;
-  return documentOf({ nIndexesWas, msg });
+  return bsonDocumentFromFields({ nIndexesWas, msg });
 }
 
 export const indexCommands: CommandDefinitions = {

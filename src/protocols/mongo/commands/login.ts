@@ -2,7 +2,7 @@
  * Implements saslStart, saslContinue and logout. Clients authenticate with SCRAM-SHA-256, as the
  * same users that the other protocols use.
  */
-import { Binary, documentOf } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
@@ -57,7 +57,11 @@ async function continueLogin(client: MongoClient, fields: FieldReader): Promise<
 }
 
 function conversation(payload: string, done: boolean): BsonDocument {
-  return documentOf({ conversationId: 1, done, payload: new Binary(0, Buffer.from(payload)) });
+  return bsonDocumentFromFields({
+    conversationId: 1,
+    done,
+    payload: new Binary(0, Buffer.from(payload)),
+  });
 }
 
 /** Returns the SASL payload, which is binary data or, from old clients, a base64 string. */

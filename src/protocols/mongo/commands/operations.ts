@@ -3,7 +3,7 @@
  * one operation.
  */
 import { readDocument } from "../../../bson/read.ts";
-import { documentOf } from "../../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
@@ -74,13 +74,13 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
   const running = last?.name === "hello" || last?.name === "isMaster" ? undefined : last;
   const ms = running === undefined ? 0 : at.now - running.since;
   const database = running?.database ?? String(facts["namespace"] ?? "");
-  return documentOf({
+  return bsonDocumentFromFields({
     type: "op",
     desc: `${protocol}${id}`,
     connectionId: id,
     client: remoteAddress,
     appName: String(facts["name"] ?? ""),
-    effectiveUsers: [documentOf({ user: name, db: "admin" })],
+    effectiveUsers: [bsonDocumentFromFields({ user: name, db: "admin" })],
     active: running !== undefined || client.isBlocked(at.isHeld),
     opid: id,
     secs_running: Math.floor(ms / 1000),
@@ -89,8 +89,8 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
     ns: running === undefined ? database : `${database}.${running.collection ?? "$cmd"}`,
     // Omit filters and documents, because permission to list clients does not imply permission to
     // read data.
-    command: documentOf({ [String(facts["cmd"] ?? "NULL")]: running?.collection ?? 1 }),
-    transaction: transaction && documentOf({ timeOpenMicros }),
+    command: bsonDocumentFromFields({ [String(facts["cmd"] ?? "NULL")]: running?.collection ?? 1 }),
+    transaction: transaction && bsonDocumentFromFields({ timeOpenMicros }),
   });
 }
 
@@ -102,7 +102,7 @@ async function currentOp(call: CommandCall): Promise<BsonDocument> {
   for (const name of ["$all", "$ownOps", "$truncateOps"]) given.delete(name);
   const { matches } = compileFilter(given, { now: call.client.server.clock.now() });
   const all = await operationsInProgress(call, { withIdle, withOtherUsers });
-  return documentOf({ inprog: all.filter((each) => matches(encodeDocument(each))) });
+  return bsonDocumentFromFields({ inprog: all.filter((each) => matches(encodeDocument(each))) });
 }
 
 export const currentOpCommands: CommandDefinitions = {
@@ -116,7 +116,7 @@ export const currentOpCommands: CommandDefinitions = {
       // closed.
       if (other?.interrupt === undefined) other?.end();
       else other.interrupt();
-      return documentOf({ info: "attempting to kill op" });
+      return bsonDocumentFromFields({ info: "attempting to kill op" });
     },
   },
 };

@@ -1,5 +1,5 @@
 /** Implements find, count and distinct. */
-import { bsonTypes, documentOf } from "../../../bson/types.ts";
+import { bsonTypes, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -99,7 +99,9 @@ const count: CommandDefinition = {
   run({ args, context, client }) {
     const { documents } = client.server;
     const request = { ...parseCountRequest(args), ...parseSkipAndLimit(args) };
-    return andThen(documents.count(context, request), (n) => documentOf({ n: bsonInteger(n) }));
+    return andThen(documents.count(context, request), (n) =>
+      bsonDocumentFromFields({ n: bsonInteger(n) }),
+    );
   },
 };
 

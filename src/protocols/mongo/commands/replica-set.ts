@@ -1,5 +1,10 @@
 /** Commands about the replica set that hello reports. */
-import { BsonDate, documentOf, isDocument, typeNameOfValue } from "../../../bson/types.ts";
+import {
+  BsonDate,
+  bsonDocumentFromFields,
+  isDocument,
+  typeNameOfValue,
+} from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { replicaSetOperation } from "../access.ts";
@@ -19,27 +24,34 @@ export function replicaSetStatus(call: CommandCall): BsonDocument {
   const date = new BsonDate(server.clock.now());
   const seconds = Math.floor((server.clock.now() - server.startedAt) / 1000);
   const members = hosts.map((name, _id) =>
-    documentOf({
+    bsonDocumentFromFields({
       _id,
       name,
       health: 1,
       state: name === primary ? PRIMARY : SECONDARY,
       stateStr: name === primary ? "PRIMARY" : "SECONDARY",
       uptime: name === me ? seconds : undefined,
-      optime: name === me ? documentOf({ ts: timestampOf(date.ms), t: 1n }) : undefined,
+      optime: name === me ? bsonDocumentFromFields({ ts: timestampOf(date.ms), t: 1n }) : undefined,
       optimeDate: name === me ? date : undefined,
       self: name === me ? true : undefined,
     }),
   );
-  return documentOf({ set: setName, date, myState: isLeading ? PRIMARY : SECONDARY, members });
+  return bsonDocumentFromFields({
+    set: setName,
+    date,
+    myState: isLeading ? PRIMARY : SECONDARY,
+    members,
+  });
 }
 
 function config(call: CommandCall): BsonDocument {
   requireAdminDatabase(call);
   const { hosts, setName } = replicaSetMembership(call.client);
-  const members = hosts.map((host, _id) => documentOf({ _id, host, priority: 1, votes: 1 }));
-  return documentOf({
-    config: documentOf({ _id: setName, version: 1, protocolVersion: 1n, members }),
+  const members = hosts.map((host, _id) =>
+    bsonDocumentFromFields({ _id, host, priority: 1, votes: 1 }),
+  );
+  return bsonDocumentFromFields({
+    config: bsonDocumentFromFields({ _id: setName, version: 1, protocolVersion: 1n, members }),
   });
 }
 
@@ -54,7 +66,7 @@ function initiate(call: CommandCall): BsonDocument {
   const name = (isDocument(given) ? given.get("_id") : undefined) ?? setName;
   if (name === setName) {
     const info2 = "The replica set needs no initiation: its configuration is unchanged";
-    return documentOf({ info2, me: replicaSetMembership(call.client).me });
+    return bsonDocumentFromFields({ info2, me: replicaSetMembership(call.client).me });
   }
   const text = "Rejecting initiate with a set name that differs from the server's";
   const shown = typeof name === "string" ? `'${name.slice(0, 100)}'` : typeNameOfValue(name);

@@ -1,7 +1,7 @@
 /**
  * Implements rolesInfo, and rejects the commands for user-defined roles, which are not supported.
  */
-import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { roleNamesOf } from "../../../engine/auth/roles.ts";
@@ -25,9 +25,9 @@ function rolesAskedFor({ args }: CommandCall): readonly Role[] {
 }
 
 function rolesInfo(call: CommandCall): BsonDocument {
-  const fields = documentOf({ isBuiltin: true, roles: [], inheritedRoles: [] });
+  const fields = bsonDocumentFromFields({ isBuiltin: true, roles: [], inheritedRoles: [] });
   const roles = rolesAskedFor(call).map((role) => new Map([...describeRole(role), ...fields]));
-  return documentOf({ roles });
+  return bsonDocumentFromFields({ roles });
 }
 
 const unsupported: CommandDefinition = {

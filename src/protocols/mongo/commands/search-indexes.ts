@@ -2,7 +2,7 @@
 import { keyToBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
 import { areEqual } from "../../../bson/compare.ts";
-import { documentOf, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexInfo } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
@@ -57,8 +57,8 @@ async function createSearchIndexes(call: CommandCall): Promise<BsonDocument> {
     });
   });
   if (parts.length > 0) await client.server.documents.beginIndexes(context, bucket, parts);
-  const indexesCreated = specs.map(({ name }) => documentOf({ id: idOf(name), name }));
-  return documentOf({ indexesCreated });
+  const indexesCreated = specs.map(({ name }) => bsonDocumentFromFields({ id: idOf(name), name }));
+  return bsonDocumentFromFields({ indexesCreated });
 }
 
 function parseSpec(spec: BsonValue): { readonly name: string; readonly definition: BsonDocument } {
@@ -117,7 +117,7 @@ export function listSearchIndexes(
   return found.map(({ name, definition, parts }) => {
     const failed = parts.find(({ state }) => state === "failed");
     const queryable = parts.every(({ state }) => state === "ready");
-    return documentOf({
+    return bsonDocumentFromFields({
       id: idOf(name),
       name,
       type: TYPE,

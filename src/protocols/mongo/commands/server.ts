@@ -2,7 +2,7 @@
  * Implements the commands that describe the server, such as buildInfo, serverStatus and hostInfo.
  */
 import { arch, cpus, hostname, platform, release, totalmem } from "node:os";
-import { BsonDate, documentOf, Double, isDocument } from "../../../bson/types.ts";
+import { BsonDate, bsonDocumentFromFields, Double, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
@@ -24,7 +24,7 @@ const MEGABYTE = 2 ** 20;
 const ANSWER_MS_MAX = 1_000;
 
 function buildInfo(): BsonDocument {
-  return documentOf({
+  return bsonDocumentFromFields({
     version: serverVersion,
     versionArray: versionNumbers,
     gitVersion: "cronosdb",
@@ -53,27 +53,29 @@ async function serverStatus({ client }: CommandCall): Promise<BsonDocument> {
   const { operations, network, open } = others.reduce(sumStatistics, server.status);
   const { setName } = server;
   const isLeading = server.leader === undefined;
-  return documentOf({
+  return bsonDocumentFromFields({
     host: server.publicAddress ?? client.connection.reachedAt,
     version: serverVersion,
     process: "cronosdb",
     uptime: new Double(Math.floor(uptime / 1000)),
     uptimeMillis: BigInt(uptime),
     localTime: new BsonDate(clock.now()),
-    connections: documentOf({ current: open.connections, available: open.available }),
-    mem: documentOf({
+    connections: bsonDocumentFromFields({ current: open.connections, available: open.available }),
+    mem: bsonDocumentFromFields({
       bits: 64,
       resident: Math.floor(open.memoryBytes / MEGABYTE),
       supported: true,
     }),
-    metrics: documentOf({
-      cursor: documentOf({ open: documentOf({ total: BigInt(open.cursors) }) }),
+    metrics: bsonDocumentFromFields({
+      cursor: bsonDocumentFromFields({
+        open: bsonDocumentFromFields({ total: BigInt(open.cursors) }),
+      }),
     }),
     network: countsDocument(network),
     opcounters: countsDocument(operations),
-    repl: documentOf({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
-    storageEngine: documentOf({ name: "cronosdb", persistent: true }),
-    transactions: documentOf({ currentOpen: BigInt(sessions.openTransactions) }),
+    repl: bsonDocumentFromFields({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
+    storageEngine: bsonDocumentFromFields({ name: "cronosdb", persistent: true }),
+    transactions: bsonDocumentFromFields({ currentOpen: BigInt(sessions.openTransactions) }),
   });
 }
 
@@ -85,12 +87,14 @@ async function diagnosticData(call: CommandCall): Promise<BsonDocument> {
   const status = await serverStatus(call);
   const now = new BsonDate(call.client.server.clock.now());
   const parts = { replSetGetStatus: replicaSetStatus(call), serverStatus: status };
-  return documentOf({ data: documentOf({ start: now, ...parts, end: now }) });
+  return bsonDocumentFromFields({
+    data: bsonDocumentFromFields({ start: now, ...parts, end: now }),
+  });
 }
 
 function hostInfo({ client }: CommandCall): BsonDocument {
-  return documentOf({
-    system: documentOf({
+  return bsonDocumentFromFields({
+    system: bsonDocumentFromFields({
       currentTime: new BsonDate(client.server.clock.now()),
       hostname: hostname(),
       cpuAddrSize: 64,
@@ -98,14 +102,14 @@ function hostInfo({ client }: CommandCall): BsonDocument {
       numCores: cpus().length,
       cpuArch: arch(),
     }),
-    os: documentOf({ type: platform(), name: platform(), version: release() }),
+    os: bsonDocumentFromFields({ type: platform(), name: platform(), version: release() }),
     extra: new Map(),
   });
 }
 
 /** The server parameters that getParameter reports. */
-const parameters: BsonDocument = documentOf({
-  featureCompatibilityVersion: documentOf({ version: compatibilityVersion }),
+const parameters: BsonDocument = bsonDocumentFromFields({
+  featureCompatibilityVersion: bsonDocumentFromFields({ version: compatibilityVersion }),
   authenticationMechanisms: ["SCRAM-SHA-256"],
   enableTestCommands: false,
 });
@@ -124,19 +128,19 @@ function getParameter({ args, client }: CommandCall): BsonDocument {
 /** Returns an empty log, because the server logs to standard error. */
 function getLog({ args }: CommandCall): BsonDocument {
   const name = args.text(args.name);
-  if (name === "*") return documentOf({ names: ["global", "startupWarnings"] });
+  if (name === "*") return bsonDocumentFromFields({ names: ["global", "startupWarnings"] });
   if (name !== "global" && name !== "startupWarnings") {
     throw mqlError("OperationFailed", `No log named '${name}'`);
   }
-  return documentOf({ totalLinesWritten: 0, log: [] });
+  return bsonDocumentFromFields({ totalLinesWritten: 0, log: [] });
 }
 
 function connectionStatus({ args, client }: CommandCall): BsonDocument {
   const { account, isAuthenticated: hasProved } = client;
   const user = Buffer.from(account.name, "latin1").toString("utf8");
-  return documentOf({
-    authInfo: documentOf({
-      authenticatedUsers: hasProved ? [documentOf({ user, db: "admin" })] : [],
+  return bsonDocumentFromFields({
+    authInfo: bsonDocumentFromFields({
+      authenticatedUsers: hasProved ? [bsonDocumentFromFields({ user, db: "admin" })] : [],
       authenticatedUserRoles: hasProved ? rolesOf(account.access.state).map(describeRole) : [],
       authenticatedUserPrivileges: args.flag("showPrivileges") === true ? [] : undefined,
     }),
@@ -145,10 +149,10 @@ function connectionStatus({ args, client }: CommandCall): BsonDocument {
 
 function listCommands({ commands: { all } }: CommandCall): BsonDocument {
   const commands = all.map(({ name, operations }) => {
-    const help = documentOf({ help: "", requiresAuth: operations !== "login" });
+    const help = bsonDocumentFromFields({ help: "", requiresAuth: operations !== "login" });
     return [name, help] as const;
   });
-  return documentOf({ commands: new Map<string, BsonValue>(commands) });
+  return bsonDocumentFromFields({ commands: new Map<string, BsonValue>(commands) });
 }
 
 export const serverCommands: CommandDefinitions = {
@@ -172,17 +176,17 @@ export const serverCommands: CommandDefinitions = {
   getCmdLineOpts: {
     takes: [],
     operations: serverOperation("info"),
-    run: () => documentOf({ argv: ["cronosdb", "serve"], parsed: new Map() }),
+    run: () => bsonDocumentFromFields({ argv: ["cronosdb", "serve"], parsed: new Map() }),
   },
   whatsmyuri: {
     takes: [],
     operations: "login",
-    run: ({ client }) => documentOf({ you: client.remoteAddress }),
+    run: ({ client }) => bsonDocumentFromFields({ you: client.remoteAddress }),
   },
   features: {
     takes: [],
     operations: "user",
-    run: () => documentOf({ js: documentOf({ utf8: true }) }),
+    run: () => bsonDocumentFromFields({ js: bsonDocumentFromFields({ utf8: true }) }),
   },
   listCommands: { takes: [], operations: "user", run: listCommands },
 };

@@ -1,5 +1,5 @@
 /** Implements the commands that start and end sessions, and that commit and abort transactions. */
-import { Binary, documentOf } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { receiptSessionKey } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -17,8 +17,8 @@ function startSession({ client }: CommandCall): BsonDocument {
   // Set the version and variant bits of a random (version 4) UUID.
   bytes[6] = ((bytes[6] as number) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] as number) & 0x3f) | 0x80;
-  return documentOf({
-    id: documentOf({ id: new Binary(4, bytes) }),
+  return bsonDocumentFromFields({
+    id: bsonDocumentFromFields({ id: new Binary(4, bytes) }),
     timeoutMinutes: SESSION_TIMEOUT_MINUTES,
   });
 }

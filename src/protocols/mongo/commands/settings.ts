@@ -2,7 +2,7 @@
  * Implements configuration and maintenance commands that install scripts and exporters send but
  * this server does not need. They change nothing, and report the actual state.
  */
-import { BsonDate, documentOf, Double } from "../../../bson/types.ts";
+import { BsonDate, bsonDocumentFromFields, Double } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -29,9 +29,9 @@ function setVersion({ args }: CommandCall): BsonDocument {
  * acknowledged.
  */
 function defaultConcerns({ client }: CommandCall): BsonDocument {
-  return documentOf({
-    defaultReadConcern: documentOf({ level: "local" }),
-    defaultWriteConcern: documentOf({ w: "majority", wtimeout: 0 }),
+  return bsonDocumentFromFields({
+    defaultReadConcern: bsonDocumentFromFields({ level: "local" }),
+    defaultWriteConcern: bsonDocumentFromFields({ w: "majority", wtimeout: 0 }),
     defaultWriteConcernSource: "implicit",
     defaultReadConcernSource: "implicit",
     localUpdateWallClockTime: new BsonDate(client.server.startedAt),
@@ -41,11 +41,11 @@ function defaultConcerns({ client }: CommandCall): BsonDocument {
 function profile({ args }: CommandCall): BsonDocument {
   const isWanted = (args.number(args.name) ?? 0) > 0;
   const note = isWanted ? "There is no profiler: the level stays 0" : undefined;
-  return documentOf({ was: 0, slowms: 100, sampleRate: new Double(1), note });
+  return bsonDocumentFromFields({ was: 0, slowms: 100, sampleRate: new Double(1), note });
 }
 
 function fsync({ args }: CommandCall): BsonDocument {
-  if (args.flag("lock") !== true) return documentOf({ numFiles: 1 });
+  if (args.flag("lock") !== true) return bsonDocumentFromFields({ numFiles: 1 });
   const text = "fsync with 'lock' is not supported: use cronosdb backup for a consistent copy";
   throw mqlError("CommandNotSupported", text);
 }
@@ -53,7 +53,7 @@ function fsync({ args }: CommandCall): BsonDocument {
 function compact({ args, client, context }: CommandCall): BsonDocument {
   const info = client.server.documents.findBucket(context, requireCollectionName(args));
   if (info === undefined) throw mqlError("NamespaceNotFound", "collection does not exist");
-  return documentOf({ bytesFreed: 0 });
+  return bsonDocumentFromFields({ bytesFreed: 0 });
 }
 
 function adminCommand(
@@ -70,7 +70,7 @@ function adminCommand(
 }
 
 const done = (): BsonDocument => new Map();
-const noTotals = documentOf({ note: "Times are not counted by collection" });
+const noTotals = bsonDocumentFromFields({ note: "Times are not counted by collection" });
 
 export const settingCommands: CommandDefinitions = {
   setFeatureCompatibilityVersion: adminCommand(replicaSetOperation, setVersion),
@@ -78,10 +78,16 @@ export const settingCommands: CommandDefinitions = {
   setDefaultRWConcern: adminCommand(replicaSetOperation, defaultConcerns),
   fsync: adminCommand(serverOperation("client|kill"), fsync),
   logRotate: adminCommand(serverOperation("client|kill"), done),
-  top: adminCommand(serverOperation("info"), () => documentOf({ totals: noTotals })),
+  top: adminCommand(serverOperation("info"), () => bsonDocumentFromFields({ totals: noTotals })),
   connPoolStats: {
     operations: serverOperation("info"),
-    run: () => documentOf({ totalInUse: 0, totalAvailable: 0, totalCreated: 0, hosts: new Map() }),
+    run: () =>
+      bsonDocumentFromFields({
+        totalInUse: 0,
+        totalAvailable: 0,
+        totalCreated: 0,
+        hosts: new Map(),
+      }),
   },
   profile: { operations: databaseOperation(documentOperations.describe), run: profile },
   compact: { operations: collectionOperation(documentOperations.create), run: compact },

@@ -1,5 +1,5 @@
 /** Implements shardCollection, and accepts enableSharding, which MongoDB scripts send first. */
-import { documentOf } from "../../../bson/types.ts";
+import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { ShardKey } from "../../../mql/divided/shard-key.ts";
@@ -28,7 +28,7 @@ async function shardCollection(call: CommandCall): Promise<BsonDocument> {
     await documents.createIndexes(context, bucket, [index]);
   }
   await documents.divide(context, bucket, key);
-  return documentOf({ collectionsharded: `${namespace}.${bucket}` });
+  return bsonDocumentFromFields({ collectionsharded: `${namespace}.${bucket}` });
 }
 
 export const shardingCommands: CommandDefinitions = {

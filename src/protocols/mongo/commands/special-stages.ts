@@ -2,7 +2,7 @@
  * Implements the first pipeline stages that produce server information instead of reading a
  * collection.
  */
-import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
+import { BsonDate, bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CommandCall } from "../command.ts";
@@ -35,7 +35,7 @@ async function collStats(
   const scale = storage && FieldReader.of("$collStats.storageStats", storage).count("scale");
   const figures = await collectionStatistics(call, bucket, Math.max(scale ?? 1, 1));
   return [
-    documentOf({
+    bsonDocumentFromFields({
       ns: `${args.database}.${bucket}`,
       host: client.server.publicAddress ?? client.connection.reachedAt,
       localTime: new BsonDate(client.server.clock.now()),
@@ -51,12 +51,12 @@ function indexStats(call: CommandCall, bucket: string): readonly BsonDocument[] 
   const { documents, clock } = client.server;
   const info = documents.findBucket(context, bucket);
   if (info === undefined) return [];
-  const accesses = documentOf({ ops: 0n, since: new BsonDate(clock.now()) });
+  const accesses = bsonDocumentFromFields({ ops: 0n, since: new BsonDate(clock.now()) });
   const host = client.server.publicAddress ?? client.connection.reachedAt;
   return visibleIndexSpecs(call, info).map((spec) => {
     const name = spec.get("name");
     const key = spec.get("key");
-    return documentOf({ name, key, host, accesses, spec });
+    return bsonDocumentFromFields({ name, key, host, accesses, spec });
   });
 }
 
@@ -76,7 +76,7 @@ function localSessions(
     uses.set(id, lastMove);
   }
   return [...uses].map(([id, lastUse]) =>
-    documentOf({
+    bsonDocumentFromFields({
       _id: describeSession(id),
       lastUse: new BsonDate(Math.round(now.wall - (now.monotonic - lastUse))),
     }),

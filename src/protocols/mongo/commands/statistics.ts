@@ -1,5 +1,5 @@
 /** Implements collStats, dbStats, dataSize and validate. */
-import { Binary, documentOf, Double } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { validateCollectionAction } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -57,7 +57,7 @@ export async function collectionStatistics(
   const limits = info && cappedLimits(info.options);
   const indexBytes = indexes.reduce((sum, index) => sum + index.bytes, 0);
   const sizes = indexes.map((index) => [index.name, scaled(index.bytes, scale)] as const);
-  return documentOf({
+  return bsonDocumentFromFields({
     size: scaled(bytes, scale),
     count: bsonInteger(documents),
     avgObjSize: documents === 0 ? undefined : bsonInteger(Math.floor(bytes / documents)),
@@ -105,7 +105,7 @@ async function dbStats(call: CommandCall): Promise<BsonDocument> {
   const scale = scaleIn(call);
   const { collections, views, documents, bytes, indexes, indexBytes } =
     await databaseStatistics(call);
-  return documentOf({
+  return bsonDocumentFromFields({
     db: call.args.database,
     collections: bsonInteger(collections),
     views: bsonInteger(views),
@@ -126,7 +126,7 @@ async function dataSize(call: CommandCall): Promise<BsonDocument> {
   const inDatabase = { ...call, context: context.inNamespace(database) };
   const { documents, bytes } = await statsOf(inDatabase, collection);
   const millis = Math.max(0, client.server.clock.now() - client.server.time.now);
-  return documentOf({
+  return bsonDocumentFromFields({
     size: bsonInteger(bytes),
     numObjects: bsonInteger(documents),
     millis,
@@ -166,7 +166,7 @@ function checkFields(check: BucketCheckResult, skipped: readonly string[]): Bson
   const known = `${figures.documents} documents of ${figures.bytes} bytes`;
   if (counted !== known) errors.push(`There are ${counted}, and not ${known}`);
   const refused = `${invalid} documents do not match the validator of the collection`;
-  return documentOf({
+  return bsonDocumentFromFields({
     nInvalidDocuments: bsonInteger(misplaced),
     nNonCompliantDocuments: bsonInteger(invalid),
     nrecords: bsonInteger(found.documents),

@@ -3,7 +3,7 @@
  * Users belong to the server rather than to a database, so a client may authenticate against any
  * database.
  */
-import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { newUserState } from "../../../engine/auth/access.ts";
@@ -148,7 +148,7 @@ async function dropAllUsersFromDatabase(call: CommandCall): Promise<BsonDocument
   const names = users.all.filter(isOfDatabase).map(({ name }) => name);
   const n = names.length === 0 ? 0 : await users.delete(names);
   if (n > 0) await audit(call, "deleted users", `${n} of ${args.database}`);
-  return documentOf({ n });
+  return bsonDocumentFromFields({ n });
 }
 
 function mayRun(call: CommandCall, user: StoredUserState, command: string): boolean {
@@ -171,7 +171,7 @@ function namesIn(value: BsonValue | undefined): readonly string[] | undefined {
 function describe({ name, access: { state } }: Account, database: string): BsonDocument {
   const user = binaryToUtf8(name);
   const canLogIn = Object.keys(state.scram ?? {}).length > 0;
-  return documentOf({
+  return bsonDocumentFromFields({
     _id: `${database}.${user}`,
     user,
     db: database,
@@ -227,7 +227,9 @@ export const userCommands: CommandDefinitions = {
         if (names !== undefined && !names.includes(name)) return false;
         return name === client.account.name || mayRun(call, access.state, "acl|list");
       });
-      return documentOf({ users: found.map((account) => describe(account, args.database)) });
+      return bsonDocumentFromFields({
+        users: found.map((account) => describe(account, args.database)),
+      });
     },
   },
 };

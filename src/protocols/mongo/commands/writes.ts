@@ -1,5 +1,5 @@
 /** Implements insert, update and delete. */
-import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
   DeleteRequest,
@@ -67,7 +67,7 @@ function writeAnswer(
   errors: readonly BsonDocument[],
 ): BsonDocument {
   const writeErrors = errors.length === 0 ? undefined : limitErrInfoSize(errors);
-  return documentOf({ ...counts, writeErrors });
+  return bsonDocumentFromFields({ ...counts, writeErrors });
 }
 
 const updateFields = [
@@ -151,7 +151,8 @@ const update: CommandDefinition = {
           if (isRepeated === true) repeated.push(index);
           n += matched + (upsertedId === undefined ? 0 : 1);
           nModified += modified;
-          if (upsertedId !== undefined) upserted.push(documentOf({ index, _id: upsertedId }));
+          if (upsertedId !== undefined)
+            upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
         });
       },
     });

@@ -2,7 +2,7 @@
  * Converts a change feed to MongoDB change events, and runs them through the rest of the pipeline.
  * The stream ends only when the watched collection or database is dropped or renamed.
  */
-import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
+import { BsonDate, bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
@@ -118,27 +118,29 @@ export class ChangeStream implements BatchSource {
 }
 
 export function resumeTokenDocument(token: string): BsonDocument {
-  return documentOf({ _data: token });
+  return bsonDocumentFromFields({ _data: token });
 }
 
 function eventOf(change: DocumentChange, shown: ChangeEventOptions): BsonDocument {
   const { kind, namespace, bucket, id, description, to } = change;
   const place = kind === "dropDatabase" ? { db: namespace } : { db: namespace, coll: bucket };
-  return documentOf({
+  return bsonDocumentFromFields({
     _id: resumeTokenDocument(change.token),
     operationType: kind,
     clusterTime: timestampOf(change.time),
     wallTime: new BsonDate(change.time),
     fullDocument: id === undefined ? undefined : after(change, shown),
-    ns: kind === "invalidate" ? undefined : documentOf(place),
-    to: to && documentOf({ db: to.namespace, coll: to.bucket }),
-    documentKey: id === undefined ? undefined : documentOf({ _id: id }),
+    ns: kind === "invalidate" ? undefined : bsonDocumentFromFields(place),
+    to: to && bsonDocumentFromFields({ db: to.namespace, coll: to.bucket }),
+    documentKey: id === undefined ? undefined : bsonDocumentFromFields({ _id: id }),
     updateDescription:
       description &&
-      documentOf({
+      bsonDocumentFromFields({
         updatedFields: description.updatedFields,
         removedFields: description.removedFields,
-        truncatedArrays: description.truncatedArrays.map((each) => documentOf({ ...each })),
+        truncatedArrays: description.truncatedArrays.map((each) =>
+          bsonDocumentFromFields({ ...each }),
+        ),
         disambiguatedPaths: shown.isExpanded
           ? (description.ambiguousPaths ?? new Map())
           : undefined,

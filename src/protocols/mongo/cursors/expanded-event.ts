@@ -1,6 +1,6 @@
 /** Builds the extra fields that change events have with showExpandedEvents. */
 import { areEqual } from "../../../bson/compare.ts";
-import { Binary, documentOf } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument, BsonFieldValues } from "../../../bson/types.ts";
 import type {
   BucketOptions,
@@ -27,10 +27,10 @@ export function expandedEventFields(change: DocumentChange): BsonFieldValues {
   if (index !== undefined) described = { indexes: [describeIndex(index)] };
   else if (is !== undefined) described = creation(is.options);
   else if (to !== undefined) {
-    const place = documentOf({ db: to.namespace, coll: to.bucket });
+    const place = bsonDocumentFromFields({ db: to.namespace, coll: to.bucket });
     described = { to: place, dropTarget: uuidOf(droppedUuid) };
   }
-  return { collectionUUID, operationDescription: described && documentOf(described) };
+  return { collectionUUID, operationDescription: described && bsonDocumentFromFields(described) };
 }
 
 function uuidOf(bytes: Buffer | undefined): Binary | undefined {
@@ -50,20 +50,23 @@ function modification(
   uuid?: Binary,
 ): BsonFieldValues {
   const shown = Object.fromEntries(describeCollectionOptions(was.options));
-  const collectionOptions = documentOf({ uuid, ...shown });
+  const collectionOptions = bsonDocumentFromFields({ uuid, ...shown });
   if (was.index === undefined || is.index === undefined) {
     return {
       operationDescription: difference(optionsOf(is.options), optionsOf(was.options)),
-      stateBeforeChange: documentOf({ collectionOptions }),
+      stateBeforeChange: bsonDocumentFromFields({ collectionOptions }),
     };
   }
   const before = indexOptionsOf(was.index);
   const after = indexOptionsOf(is.index);
   const changed = Object.fromEntries(difference(after, before));
-  const index = documentOf({ name: is.index.name, ...changed });
+  const index = bsonDocumentFromFields({ name: is.index.name, ...changed });
   return {
-    operationDescription: documentOf({ index }),
-    stateBeforeChange: documentOf({ collectionOptions, indexOptions: difference(before, after) }),
+    operationDescription: bsonDocumentFromFields({ index }),
+    stateBeforeChange: bsonDocumentFromFields({
+      collectionOptions,
+      indexOptions: difference(before, after),
+    }),
   };
 }
 
@@ -83,5 +86,7 @@ function indexOptionsOf(index: IndexRequest): BsonFieldValues {
 
 /** Returns the fields of `own` that are missing or different in `other`. */
 function difference(own: BsonFieldValues, other: BsonFieldValues): BsonDocument {
-  return new Map([...documentOf(own)].filter(([name, value]) => !areEqual(value, other[name])));
+  return new Map(
+    [...bsonDocumentFromFields(own)].filter(([name, value]) => !areEqual(value, other[name])),
+  );
 }

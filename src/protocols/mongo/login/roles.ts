@@ -3,7 +3,7 @@
  * SETUSER can refine, if they include root or are all of one kind (read, readWrite or dbOwner).
  * Other roles are stored by name (engine/auth/roles.ts).
  */
-import { documentOf, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { unrestrictedUserState, withoutSelectors, withRoles } from "../../../engine/auth/access.ts";
@@ -133,7 +133,7 @@ function rolesFromAclRules(state: StoredUserState): readonly Role[] {
 }
 
 export function describeRole({ name, database }: Role): BsonDocument {
-  return documentOf({ role: name, db: binaryToUtf8(database) });
+  return bsonDocumentFromFields({ role: name, db: binaryToUtf8(database) });
 }
 
 export function binaryToUtf8(bytes: string): string {

@@ -3,7 +3,7 @@
  * valid concern. As in MongoDB, a write with an unsatisfiable concern is still applied, and its
  * reply has a writeConcernError.
  */
-import { documentOf, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { invalidChoiceError, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
@@ -42,13 +42,18 @@ export function checkConcerns(args: CommandArguments): void {
 export function writeConcernError(args: CommandArguments, nodes: number): BsonDocument | undefined {
   const writeConcern = args.value("writeConcern");
   const w = isDocument(writeConcern) ? writeConcern.get("w") : undefined;
-  const errInfo = documentOf({ writeConcern });
+  const errInfo = bsonDocumentFromFields({ writeConcern });
   if (typeof w === "string" && w !== "majority") {
     const errmsg = `No write concern mode named '${w}' found in replica set configuration`;
-    return documentOf({ code: 79, codeName: "UnknownReplWriteConcern", errmsg, errInfo });
+    return bsonDocumentFromFields({
+      code: 79,
+      codeName: "UnknownReplWriteConcern",
+      errmsg,
+      errInfo,
+    });
   }
   if ((numberOf(w) ?? 0) <= nodes) return undefined;
-  return documentOf({
+  return bsonDocumentFromFields({
     code: mongoCodes.UnsatisfiableWriteConcern,
     codeName: "UnsatisfiableWriteConcern",
     errmsg: "Not enough data-bearing nodes",

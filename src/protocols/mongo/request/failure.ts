@@ -5,7 +5,7 @@
 import type { CronosError, ErrorCode } from "../../../base/errors.ts";
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { isPartlyApplied } from "../../../base/outcome.ts";
-import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
+import { bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { isQuotaRefusal } from "../../../engine/limits/subject.ts";
@@ -126,7 +126,7 @@ export function errorReply(error: unknown, place: ErrorContext = {}): BsonDocume
   const { message, details } = toCronosError(error);
   const given = details["errorLabels"] as BsonValue | undefined;
   const labels = isArray(given) ? given : (limitLabels(error, place) ?? errorLabelsOf(code, place));
-  return documentOf({
+  return bsonDocumentFromFields({
     ok: okFalse,
     errmsg: textOf(code, message),
     code,
@@ -175,7 +175,12 @@ export function errorLabelsOf(code: number, place: ErrorContext): readonly strin
 export function toWriteErrorEntry(index: number, error: unknown): BsonDocument {
   const code = toMongoCode(error);
   const { message } = toCronosError(error);
-  return documentOf({ index, code, errmsg: textOf(code, message), ...detailsOf(error) });
+  return bsonDocumentFromFields({
+    index,
+    code,
+    errmsg: textOf(code, message),
+    ...detailsOf(error),
+  });
 }
 
 /** The maximum total size of `errInfo` in the errors of one command. */

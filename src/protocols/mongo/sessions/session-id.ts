@@ -1,6 +1,6 @@
 /** Reads the session id (lsid) and the transaction number of a command. */
 import { sha256 } from "../../../base/sha256.ts";
-import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
@@ -33,7 +33,7 @@ export function parseSessionId(client: MongoClient, lsid: BsonValue): string {
 /** Converts a session id to MongoDB's format, which includes a hash of the user name. */
 export function describeSession(id: string): BsonDocument {
   const end = id.length - UUID_BYTES;
-  return documentOf({
+  return bsonDocumentFromFields({
     id: new Binary(UUID_SUBTYPE, Buffer.from(id.slice(end), "latin1")),
     uid: new Binary(0, Buffer.from(sha256(id.slice(0, end - 1)), "latin1")),
   });

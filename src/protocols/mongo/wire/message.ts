@@ -7,7 +7,7 @@
  *   OP_QUERY   i32 flags, "admin.$cmd", 00, i32, i32, the command; used only for the first hello
  *   OP_REPLY   i32 flags, i64, i32, i32 count, a document; the reply to OP_QUERY
  */
-import { checkDocument, ElementCursor, int32At } from "../../../bson/read.ts";
+import { validateBsonDocument, ElementCursor, int32At } from "../../../bson/read.ts";
 import { crc32c } from "./crc32c.ts";
 import { HEADER_BYTES } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -71,7 +71,7 @@ export function* checkSequences({ sequences }: RequestMessage): Iterable<undefin
   let bytes = 0;
   for (const documents of sequences.values()) {
     for (const document of documents) {
-      checkDocument(document);
+      validateBsonDocument(document);
       bytes += document.length;
       if (bytes < SYNC_VALIDATION_BYTES_MAX) continue;
       bytes = 0;
@@ -99,7 +99,7 @@ function readMsg(message: Buffer): RequestMessage {
     const kind = message[at++];
     if (kind === 0) {
       if (body !== undefined) throw new ProtocolError("Message has two commands");
-      const bodyEnd = checkDocument(message, at, end);
+      const bodyEnd = validateBsonDocument(message, at, end);
       body = message.subarray(at, bodyEnd);
       at = bodyEnd;
     } else if (kind === 1) {
@@ -135,7 +135,7 @@ function readSequence(message: Buffer, at: number, end: number) {
     const length = sequenceEnd - next < 4 ? 0 : int32At(message, next);
     const isLater =
       message.length > SYNC_VALIDATION_BYTES_MAX && length > 4 && next + length <= sequenceEnd;
-    const documentEnd = isLater ? next + length : checkDocument(message, next, sequenceEnd);
+    const documentEnd = isLater ? next + length : validateBsonDocument(message, next, sequenceEnd);
     documents.push(message.subarray(next, documentEnd));
     next = documentEnd;
   }
@@ -150,7 +150,7 @@ function readQuery(message: Buffer): RequestMessage {
   if (nameEnd < 0 || database === undefined || bodyAt > message.length) {
     throw new ProtocolError("Message has the opcode 2004 (OP_QUERY), but is not a command");
   }
-  const end = checkDocument(message, bodyAt);
+  const end = validateBsonDocument(message, bodyAt);
   return {
     requestId: requestIdOf(message),
     isOld: true,

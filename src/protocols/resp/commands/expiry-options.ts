@@ -2,7 +2,7 @@
 import { INT64_MAX, isInt64 } from "../../../base/bigints.ts";
 import type { ExpireCondition } from "../../../models/keys/generic.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
-import { keyU48Max } from "../../../base/key.ts";
+import { KEY_U48_MAX } from "../../../base/key.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import { argumentAt, keywordAt } from "./arguments.ts";
 
@@ -98,7 +98,7 @@ export function expiryTime(value: bigint, { form, now, command }: ExpiryContext)
   if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTimeError(command);
   // Clamp the time to the storable range, 1970 to the year 10889. Earlier times have expired
   // anyway.
-  return Math.max(1, Math.min(Number(at), keyU48Max));
+  return Math.max(1, Math.min(Number(at), KEY_U48_MAX));
 }
 
 export function invalidExpireTimeError(command: string): ReplyError {

@@ -11,7 +11,7 @@ import {
   printExtendedValue,
 } from "../../../bson/extended-json.ts";
 import { simpleJsonToBson } from "../../../bson/plain-json.ts";
-import { checkDocument, findElement, int32At, readDocument } from "../../../bson/read.ts";
+import { validateBsonDocument, findElement, int32At, readDocument } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -41,7 +41,7 @@ export function parseDocumentArgument(argument: Buffer, what: string): BsonDocum
   if (!isBson(argument)) {
     return parseExtendedDocument(textOf(argument, what), { what, isQuery: true });
   }
-  checkDocument(argument);
+  validateBsonDocument(argument);
   return readDocument(argument);
 }
 
@@ -67,7 +67,7 @@ export function parseNewDocument(argument: Buffer): Buffer {
     if (plain !== undefined && findElement(plain, 0, idName) === undefined) return plain;
     return encodeDocument(withObjectId(parseExtendedDocument(textOf(argument, "Document"))));
   }
-  checkDocument(argument);
+  validateBsonDocument(argument);
   const id = findElement(argument, 0, idName);
   // Copy the argument, because it points into the input buffer.
   if (id === undefined || id.type !== bsonTypes.string) return Buffer.from(argument);
