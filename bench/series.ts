@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { epoch } from "../src/base/ids.ts";
-import { openFileTree } from "../src/engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../src/engine/open/open-file-tree.ts";
 import { openSegmentLog } from "../src/log/segments/segment-log.ts";
 import { SeriesStorage } from "../src/models/series/points/storage.ts";
 import type { WriteBatch } from "../src/models/series/lines/write-batch.ts";
@@ -193,7 +193,7 @@ export async function benchSeries(values: number): Promise<SeriesResult> {
   const random = new SeededRandom(1);
   const log = await openSegmentLog(join(folder, "log"), { disk, clock, random });
   await disk.makeDirectory(join(folder, "store"));
-  const base = await openFileTree(disk, join(folder, "store"), {
+  const base = await openOnDiskBaseTree(disk, join(folder, "store"), {
     warn: (message) => {
       throw new Error(message);
     },

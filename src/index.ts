@@ -4,7 +4,7 @@
 import type { ConnectOptions, RemoteDatabase } from "./client/connect.ts";
 import { checkOpenArguments } from "./engine/open/open-arguments.ts";
 import type { Database, MemoryDatabase } from "./engine/library/database-api.ts";
-import { withPublicClock } from "./engine/library/database-clock.ts";
+import { withClockArgumentChecks } from "./engine/library/database-clock.ts";
 import { createLibraryDatabase } from "./jobs/with-jobs.ts";
 import { openEmbedded } from "./sharding/open-embedded.ts";
 import type { ListeningDatabase, ListenOptions } from "./engine/open/listen-options.ts";
@@ -245,7 +245,7 @@ export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
   checkOpenArguments(path, options);
   if (options?.listen === undefined) {
-    return createLibraryDatabase(withPublicClock(await openEmbedded(path, options)));
+    return createLibraryDatabase(withClockArgumentChecks(await openEmbedded(path, options)));
   }
   // The server is loaded on demand, because its code is larger than the database's.
   const { openWithListeners: openListening } = await import("./server/open-listening.ts");

@@ -5,18 +5,22 @@
  */
 import type { AsyncTransact } from "../engine/library/async-transaction.ts";
 import { createAsyncTransact } from "../engine/library/async-transaction.ts";
-import { closeTimeoutMs } from "../engine/library/close-options.ts";
+import { parseCloseTimeoutMs } from "../engine/library/close-options.ts";
 import {
   checkShape,
   objectWithFields,
-  flag,
-  number,
-  object,
+  booleanOrNullShape,
+  numberShape,
+  objectShape,
   optional,
-  text,
+  textShape,
 } from "../engine/common/shape.ts";
 import { withDatabaseArgumentChecks } from "../engine/library/checked-database.ts";
-import type { CloseOptions, CoreNamespace, Database } from "../engine/library/database-api.ts";
+import type {
+  CloseOptions,
+  NamespaceWithoutJobs,
+  Database,
+} from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { createBucketApi } from "../engine/documents/library/bucket.ts";
 import { SystemDatabaseClock } from "../engine/library/database-clock.ts";
@@ -80,13 +84,13 @@ export interface ConnectOptions extends Credentials {
 }
 
 const connectOptions = objectWithFields<ConnectOptions>({
-  timeoutMs: optional(number),
-  retryMs: optional(number),
-  direct: optional(flag),
-  clock: optional(object),
+  timeoutMs: optional(numberShape),
+  retryMs: optional(numberShape),
+  direct: optional(booleanOrNullShape),
+  clock: optional(objectShape),
   tls: optional(tlsOptionShape),
-  username: optional(text),
-  password: optional(text),
+  username: optional(textShape),
+  password: optional(textShape),
 });
 
 /** Transactions over the network. */
@@ -218,14 +222,14 @@ export async function connect(
     const source = new RemoteDocumentSource(calls, name, watches);
     return <T extends object>(bucket: string): BucketApi<T> => createBucketApi<T>(source, bucket);
   };
-  const namespace = (name: string): CoreNamespace => ({
+  const namespace = (name: string): NamespaceWithoutJobs => ({
     ...createRemoteKeysAndZMapApis(calls, name, createRemoteKeyWaitProvider(calls, clock)),
     events: eventsOver(calls.inNamespace(name)),
     bucket: bucketsOver(name),
   });
   const close = async (how?: CloseOptions): Promise<void> => {
     for (const watch of watches) void watch.return();
-    if (await consumers.close(closeTimeoutMs(how))) return calls.close();
+    if (await consumers.close(parseCloseTimeoutMs(how))) return calls.close();
     const lost = "calls in progress fail, and unacknowledged events will be delivered again";
     warn(`Closed without an answer from ${calls.address}: ${lost}`);
     return calls.drop();

@@ -5,7 +5,7 @@
  */
 import { keyToBytes } from "../base/key.ts";
 import { withBlockingRetry } from "../engine/keys/key-waits.ts";
-import type { KeyWaitProvider, BlockingCallTarget } from "../engine/keys/key-waits.ts";
+import type { KeyWaitProvider, BlockingCallContext } from "../engine/keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../engine/keys/keys-api.ts";
 import type { NamespacesApi } from "../engine/keys/namespaces-api.ts";
 import type { Namespace } from "../engine/library/database-api.ts";
@@ -39,7 +39,7 @@ type Calls = Pick<RpcClient, "call"> & Partial<Pick<RpcClient, "retryMs">>;
  */
 export const USER_DEFAULT_NAMESPACE = "";
 
-export interface RemoteOperationContext extends BlockingCallTarget {
+export interface RemoteOperationContext extends BlockingCallContext {
   readonly calls: Calls;
 }
 

@@ -9,7 +9,7 @@ import type {
   BucketCallName,
   ChangeBatch,
   DocumentBatch,
-  DocumentSource,
+  BucketCallExecutor,
   BucketCursorCall,
 } from "../engine/documents/library/document-source.ts";
 import { isWritingCall } from "../engine/operations/document-operations.ts";
@@ -24,7 +24,7 @@ import { createResumableStream } from "./resumable-stream.ts";
 /** The open watches of a connection, which are ended when the connection closes. */
 export type OpenChangeStreamSet = Set<{ return(): Promise<unknown> }>;
 
-export class RemoteDocumentSource implements DocumentSource {
+export class RemoteDocumentSource implements BucketCallExecutor {
   readonly #calls: RpcClient;
   readonly #namespace: string;
   readonly #watches: OpenChangeStreamSet;
@@ -104,7 +104,10 @@ function requestOf(namespace: string, ...args: readonly (Buffer | string | undef
 }
 
 /** Returns the document source of a remote transaction, which fetches one batch per request. */
-export function createTransactionDocumentSource(calls: Calls, namespace: string): DocumentSource {
+export function createTransactionDocumentSource(
+  calls: Calls,
+  namespace: string,
+): BucketCallExecutor {
   const ask = async (operation: string, ...args: (string | number | Buffer)[]) => {
     const request = { operation, namespace, arguments: args.map(encodeDataValue) };
     return calls.call<DataValueMessage>("DataService", "Call", request);

@@ -6,7 +6,7 @@
  */
 import { isCronosError } from "../base/errors.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
-import type { TakenEvent } from "../engine/events/event-source.ts";
+import type { InProgressDelivery } from "../engine/events/event-source.ts";
 import type { NackOptions } from "../engine/events/events-api.ts";
 import { ackOutcome, nackOutcome } from "../engine/events/nack-options.ts";
 import type { AckOptions } from "../engine/events/results-api.ts";
@@ -44,7 +44,7 @@ interface RemoteDeliveryDependencies {
   readonly receivedAt: number;
 }
 
-export class RemoteEventDelivery implements TakenEvent {
+export class RemoteEventDelivery implements InProgressDelivery {
   readonly topic: string;
   readonly id: string;
   readonly at: number;

@@ -17,7 +17,7 @@ import { status } from "@grpc/grpc-js";
 import type { Client, ClientDuplexStream, Metadata, ServiceError } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import type { EventSource, TakenEvent } from "../engine/events/event-source.ts";
+import type { PullSubscription, InProgressDelivery } from "../engine/events/event-source.ts";
 import { iterateEvents } from "../engine/events/event-source.ts";
 import type { EventDelivery, SubscribeOptions } from "../engine/events/events-api.ts";
 import { cancelledReason } from "../models/events/groups/unanswered.ts";
@@ -65,7 +65,7 @@ interface RemoteSubscriptionDependencies {
 
 type Stream = ClientDuplexStream<Buffer, Buffer>;
 
-export class RemoteSubscription implements EventSource {
+export class RemoteSubscription implements PullSubscription {
   readonly #parts: RemoteSubscriptionDependencies;
   readonly #request: SubscribeRequest;
   readonly #isPrivate: boolean;
@@ -155,7 +155,7 @@ export class RemoteSubscription implements EventSource {
     return iterateEvents(this);
   }
 
-  async take(): Promise<TakenEvent | undefined> {
+  async take(): Promise<InProgressDelivery | undefined> {
     for (;;) {
       await this.#yieldIfBlocked();
       const isOvertaking = this.#fetched.isNextOvertaking;

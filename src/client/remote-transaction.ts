@@ -12,7 +12,7 @@ import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
 import type { UncheckedTransactionApi } from "../engine/library/async-transaction.ts";
 import {
-  createCheckedTransaction,
+  createArgumentCheckedTransaction,
   transactionEndedError,
 } from "../engine/library/async-transaction.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -30,7 +30,7 @@ import { USER_DEFAULT_NAMESPACE, createRemoteKeysAndZMapApis } from "./remote-da
 import { isNotLeaderError } from "./retries.ts";
 import { TransactionCallTracker } from "../engine/library/transaction-call-tracker.ts";
 import type {
-  CoreTransaction,
+  AsyncTransactionWithoutJobs,
   RemoteTransactionEvents,
 } from "../engine/library/async-transaction-api.ts";
 import type {
@@ -46,7 +46,7 @@ interface Waiting {
 /** Called with the ids of the deliveries that a transaction has acked or nacked. */
 export type OnDeliveriesAckedOrNacked = (deliveryIds: readonly string[]) => void;
 
-export class RemoteTransactionStream implements TransactionConnection<CoreTransaction> {
+export class RemoteTransactionStream implements TransactionConnection<AsyncTransactionWithoutJobs> {
   readonly #calls: RpcClient;
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #onAnswered: OnDeliveriesAckedOrNacked;
@@ -71,7 +71,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     return this.#lost !== undefined;
   }
 
-  lend(): TransactionAttempt<CoreTransaction> {
+  lend(): TransactionAttempt<AsyncTransactionWithoutJobs> {
     const operations = new TransactionCallTracker();
     const answered: string[] = [];
     let isOver = false;
@@ -80,7 +80,10 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
       throw transactionEndedError(request.operation);
     };
     return {
-      lent: createCheckedTransaction(dataOver(ask, answered, this.#clock.now()), operations),
+      lent: createArgumentCheckedTransaction(
+        dataOver(ask, answered, this.#clock.now()),
+        operations,
+      ),
       allDone: () => operations.allDone(),
       end: () => void (isOver = true),
       onCommitted: () => this.#onAnswered(answered),

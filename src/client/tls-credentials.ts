@@ -6,15 +6,20 @@ import type { SecureContext } from "node:tls";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { bytes, objectWithFields, optional, nonEmptyText } from "../engine/common/shape.ts";
+import {
+  textOrBytesShape,
+  objectWithFields,
+  optional,
+  nonEmptyTextShape,
+} from "../engine/common/shape.ts";
 import type { Shape } from "../engine/common/shape.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 
 const connectTls = objectWithFields<ConnectTls>({
-  ca: optional(bytes),
-  cert: optional(bytes),
-  key: optional(bytes),
-  servername: optional(nonEmptyText),
+  ca: optional(textOrBytesShape),
+  cert: optional(textOrBytesShape),
+  key: optional(textOrBytesShape),
+  servername: optional(nonEmptyTextShape),
 });
 
 /** Validates the `tls` option of connect(). `true` enables TLS with the defaults. */

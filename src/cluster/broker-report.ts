@@ -22,8 +22,12 @@ import type {
   StreamReplicaStatus,
 } from "./broker-findings.ts";
 import { lastStreamSequenceOnServer, fetchNatsMonitorStatus } from "./broker-monitor.ts";
-import { majorityView, haveSameLeader, readStreamView } from "./stream-views.ts";
-import type { StreamView } from "./stream-views.ts";
+import {
+  findMajorityStreamState,
+  haveSameLeader,
+  readReportedStreamState,
+} from "./stream-views.ts";
+import type { ReportedStreamState } from "./stream-views.ts";
 
 /**
  * The factor by which the request timeout is extended, because requests for the report are not
@@ -70,7 +74,7 @@ export async function collectBrokerReport(
     .flatMap((shard) => [shard, `${shard}-lease`, `${shard}-parts`])
     .map((name) => streamNameOf(name, brokerOptions));
   const readViews: ReadViews = (over) => {
-    return Promise.all(names.map((name) => readStreamView(over, name, waitMs)));
+    return Promise.all(names.map((name) => readReportedStreamState(over, name, waitMs)));
   };
   const [asked, monitored] = await Promise.all([
     Promise.all(
@@ -80,7 +84,7 @@ export async function collectBrokerReport(
   ]);
   const answers = asked.map(({ views }) => views).filter((views) => views !== undefined);
   if (answers.length === 0) answers.push(await readViews(connection));
-  const agreed = names.map((_, at) => majorityView(answers.map((views) => views[at])));
+  const agreed = names.map((_, at) => findMajorityStreamState(answers.map((views) => views[at])));
   const led = agreed.map((view) => (view?.isMissing ? undefined : view));
   const servers = asked.map(({ views, ...server }): BrokerServerStatus => {
     const seen = monitored.find((each) => each?.name === server.says?.name);
@@ -109,14 +113,14 @@ export async function collectBrokerReport(
   return { servers, streams, findings: diagnoseBrokers({ servers, streams }) };
 }
 
-type ReadViews = (connection: NatsConnection) => Promise<StreamView[]>;
+type ReadViews = (connection: NatsConnection) => Promise<ReportedStreamState[]>;
 
 /** Queries the first server in `servers`. The other addresses may supply the user and password. */
 async function askServer(
   servers: readonly [string, ...string[]],
   options: NatsOptions,
   readViews: ReadViews,
-): Promise<BrokerServerStatus & { readonly views?: readonly StreamView[] }> {
+): Promise<BrokerServerStatus & { readonly views?: readonly ReportedStreamState[] }> {
   const address = redactNatsAddress(servers[0]);
   try {
     const connection = await connectNatsServer(servers, options);

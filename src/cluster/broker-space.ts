@@ -21,8 +21,8 @@ import { LOG_RETAINED_BYTES_MAX } from "../shard/flusher.ts";
 import { fetchNatsFreeStorageBytes } from "./broker-monitor.ts";
 import { shardLogNames } from "./broker-report.ts";
 import type { BrokerConnectionOptions } from "./broker-report.ts";
-import { NatsPeers } from "./nats-peers.ts";
-import { probeFreeBytes } from "./probe-storage.ts";
+import { NatsPeerMessaging } from "./nats-peers.ts";
+import { probeBrokerFreeBytes } from "./probe-storage.ts";
 
 /**
  * The interval between probes for free space (probe-storage.ts). It is long because a server that
@@ -59,7 +59,7 @@ export class NatsStorageMonitor implements BrokerStorageMonitor {
   readonly #connection: NatsConnection;
   readonly #options: BrokerConnectionOptions;
   readonly #timeoutMs: number;
-  readonly #allShardPeers: NatsPeers;
+  readonly #allShardPeers: NatsPeerMessaging;
   /**
    * Whether access to the account's limits was denied. The request is not repeated, because the
    * servers log each denial.
@@ -78,7 +78,7 @@ export class NatsStorageMonitor implements BrokerStorageMonitor {
     this.#connection = connection;
     this.#options = brokerOptions;
     this.#timeoutMs = brokerOptions.timeoutMs ?? NATS_REQUEST_TIMEOUT_MS;
-    this.#allShardPeers = new NatsPeers(connection, { ...brokerOptions, shard: "full" });
+    this.#allShardPeers = new NatsPeerMessaging(connection, { ...brokerOptions, shard: "full" });
   }
 
   async freeBytes(): Promise<number> {
@@ -149,7 +149,7 @@ export class NatsStorageMonitor implements BrokerStorageMonitor {
     };
     const enoughBytes =
       2 * Math.max(LOG_RETAINED_BYTES_MAX * shardLogNames(brokerOptions).length, logsBytes);
-    const freeBytes = await probeFreeBytes(probe, enoughBytes);
+    const freeBytes = await probeBrokerFreeBytes(probe, enoughBytes);
     if (freeBytes === undefined) {
       if (!hasAccountLimit) this.#warn?.(unknownLimit);
       return { limitBytes: Infinity, untilMs: Infinity, untilBytes: Infinity };

@@ -13,7 +13,7 @@ import { inboxPrefixOf } from "../log/jetstream/cluster-name.ts";
 import { streamNameOf, logSubjectOf } from "../log/jetstream/stream-config.ts";
 import { natsVersionWarning } from "./broker-findings.ts";
 import { heartbeatSubjectOf } from "./nats-peers.ts";
-import type { NatsPeersOptions } from "./nats-peers.ts";
+import type { NatsPeerMessagingOptions } from "./nats-peers.ts";
 
 /** The payload of a probe. It is not JSON, so JetStream rejects the request. */
 const invalidRequest = "permission check";
@@ -42,7 +42,7 @@ interface Probe {
 /** Throws INVALID_ARGUMENT if the node cannot work, and warns of other missing permissions. */
 export async function checkNatsPermissions(
   connection: NatsConnection,
-  peerOptions: NatsPeersOptions,
+  peerOptions: NatsPeerMessagingOptions,
   warn?: (message: string) => void,
 ): Promise<void> {
   const probes = [
@@ -64,7 +64,7 @@ export async function checkNatsPermissions(
  * Returns the probes for messages between nodes. Publishing a heartbeat is not probed, because
  * every node would receive it, and the first real heartbeat follows shortly.
  */
-function nodeProbes(peerOptions: NatsPeersOptions): Probe[] {
+function nodeProbes(peerOptions: NatsPeerMessagingOptions): Probe[] {
   const heartbeatSubject = heartbeatSubjectOf(peerOptions);
   const inbox = createInbox(inboxPrefixOf(peerOptions));
   const own = [
@@ -88,7 +88,7 @@ function nodeProbes(peerOptions: NatsPeersOptions): Probe[] {
  * missing stream and then fails visibly. STREAM.PURGE must never be probed: nats-server 2.15
  * empties the stream even for an invalid request.
  */
-function streamProbes(peerOptions: NatsPeersOptions, version: string): Probe[] {
+function streamProbes(peerOptions: NatsPeerMessagingOptions, version: string): Probe[] {
   const shards = [peerOptions.shard, `${peerOptions.shard}-lease`];
   const streams = shards.map((shard) => streamNameOf(shard, peerOptions));
   const log = streamNameOf(peerOptions.shard, peerOptions);

@@ -7,7 +7,7 @@ import { streamHasRecord } from "../log/jetstream/local-history.ts";
 import type { RecordIdentity } from "../log/jetstream/local-history.ts";
 import { initialRowCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
 import type { RowCopyProgress } from "./copy-rows.ts";
-import type { NodeHistory } from "./history.ts";
+import type { NewestRecordTracker } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import { newestRecordOfPage } from "./row-pages.ts";
 
@@ -28,7 +28,7 @@ type CopyDependencies = Pick<ClusterNodeOptions, "base" | "copyPlace" | "peers" 
  */
 export async function copyVerifiedRows(
   { base, copyPlace, peers, log, clock }: CopyDependencies,
-  history: NodeHistory,
+  history: NewestRecordTracker,
   sources: RowCopyPeerSelector,
 ): Promise<RowCopyProgress> {
   const isLost = async (mark: RecordIdentity | undefined): Promise<boolean> => {

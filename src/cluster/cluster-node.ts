@@ -37,9 +37,9 @@ import { encodeHeartbeat, ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import { encodeNodeResponse, sendNodeRequest, decodeNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
-import { NodeRows } from "./node-rows.ts";
+import { ReplicaDataManager } from "./node-rows.ts";
 import { buildNodeViews } from "./node-views.ts";
-import { ReplicaCheck } from "./replica-check.ts";
+import { ReplicaConsistencyChecker } from "./replica-check.ts";
 import { encodeRowPage } from "./row-pages.ts";
 
 /** The interval between heartbeats and lease renewals. The lease survives a few missed renewals. */
@@ -48,13 +48,13 @@ const TICK_MS = 400;
 const RETRY_MS = 500;
 
 export class ClusterNode {
-  readonly check: ReplicaCheck;
+  readonly check: ReplicaConsistencyChecker;
   readonly #options: ClusterNodeOptions;
   readonly #lease: LeaderLease;
   readonly #members: ClusterMembers;
   readonly #logSpace: LogSpaceGuard;
   readonly #logRetention = new LogRetentionTracker();
-  readonly #rows: NodeRows;
+  readonly #rows: ReplicaDataManager;
   readonly #divergence: ReplicaDivergenceHandler;
   #role: NodeRole = "following";
   readonly #following: FollowerLoop;
@@ -75,7 +75,7 @@ export class ClusterNode {
   #interrupt: () => void = () => {};
   readonly #running: Promise<void>;
 
-  private constructor(options: ClusterNodeOptions, rows: NodeRows) {
+  private constructor(options: ClusterNodeOptions, rows: ReplicaDataManager) {
     this.#options = options;
     const { base, clock, name } = options;
     const { timeoutMs } = options.deadlines ?? defaultClusterTimeouts;
@@ -112,7 +112,7 @@ export class ClusterNode {
       isLeaseUnreachable: () => this.#isLeaseUnreachable,
       stop: () => this.#become("stopped"),
     });
-    this.check = new ReplicaCheck({
+    this.check = new ReplicaConsistencyChecker({
       ...options,
       members: this.#members,
       timeoutMs,
@@ -136,7 +136,7 @@ export class ClusterNode {
   }
 
   static async start(options: ClusterNodeOptions): Promise<ClusterNode> {
-    return new ClusterNode(options, await NodeRows.open(options));
+    return new ClusterNode(options, await ReplicaDataManager.open(options));
   }
 
   get role(): NodeRole {

@@ -19,15 +19,15 @@ import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { checkNatsPermissions } from "./check-permissions.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
-import { leaveCutOffBrokers } from "./leave-broker.ts";
+import { switchBrokerWhenIsolated } from "./leave-broker.ts";
 import { createNatsBrokerSwitcher } from "./nats-broker-switcher.ts";
-import { NatsPeers } from "./nats-peers.ts";
+import { NatsPeerMessaging } from "./nats-peers.ts";
 import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
 import { createNatsStreamAdmin } from "./nats-stream-admin.ts";
 import type { PeerMessaging } from "./peers.ts";
 import { LeaseRenewerThread } from "./lease-renewer-thread.ts";
 import type { StreamAdmin } from "./stream-reconciler.ts";
-import { watchConnection } from "./watch-connection.ts";
+import { logNatsConnectionStatus } from "./watch-connection.ts";
 
 /**
  * The size limit of a lease stream in accounts that require one. The stream holds less than 100 kB.
@@ -94,7 +94,7 @@ export async function connectNode(
   if (servers.length > 1) {
     const choice = createNatsBrokerSwitcher(connection, nodeOptions, preference);
     const onMinority = (isSo: boolean): void => void (brokers.isInMinority = isSo);
-    void leaveCutOffBrokers(choice, new RealClock(), { warn, onMinority });
+    void switchBrokerWhenIsolated(choice, new RealClock(), { warn, onMinority });
   }
   const replicas = streamReplicaCount(servers);
   const settings = { clusterName, replicas, bytesMax: nodeOptions.logBytesMax, timeoutMs, warn };
@@ -105,7 +105,7 @@ export async function connectNode(
     const { stream: log, madeAt: logMadeAt } = await openLog(shard);
     const leaseSettings = { ...settings, shard: `${shard}-lease`, bytesMax: LEASE_BYTES_MAX };
     const leases = await NatsShardStream.open(connection, leaseSettings);
-    const peers = new NatsPeers(connection, nodeOptions);
+    const peers = new NatsPeerMessaging(connection, nodeOptions);
     const heartbeatSenders = [peers];
     const renewerOptions = (): LeaseRenewerOptions => {
       const { warn: _, ...stream } = leaseSettings;
@@ -123,10 +123,10 @@ export async function connectNode(
     const report = () => collectBrokerReport(connection, nodeOptions);
     const close = async () => void (await Promise.all([standIn?.close(), connection.close()]));
     const watch = (notify: (message: string) => void) => {
-      void watchConnection(connection, new RealClock(), notify);
+      void logNatsConnectionStatus(connection, new RealClock(), notify);
     };
     const allPeers = (name: string) => {
-      const allShardPeers = new NatsPeers(connection, {
+      const allShardPeers = new NatsPeerMessaging(connection, {
         ...nodeOptions,
         shard: "shards",
         node: name,

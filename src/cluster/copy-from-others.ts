@@ -1,7 +1,7 @@
 /** Finds another node that has the rows, and copies them to a joining node. */
 import { CronosError } from "../base/errors.ts";
 import type { ClusterMembers } from "./members.ts";
-import type { NodeRows } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./node-rows.ts";
 
 /**
  * The number of heartbeat intervals for which a joining node waits for a source before it fails.
@@ -18,7 +18,10 @@ export interface JoiningNode {
 /**
  * Throws UNAVAILABLE if no other node has the rows, and CLOSED if this node closes during the copy.
  */
-export async function copyRowsFromPeers(rows: NodeRows, node: JoiningNode): Promise<void> {
+export async function copyRowsFromPeers(
+  rows: ReplicaDataManager,
+  node: JoiningNode,
+): Promise<void> {
   const { members } = node;
   const source = (): string | undefined => members.live.find(({ isJoining }) => !isJoining)?.node;
   for (let waits = 0; source() === undefined && waits < SOURCE_WAIT_TICKS; waits++) {

@@ -8,17 +8,17 @@ import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import type { NodeRows } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./node-rows.ts";
 
 const guide = "see Emergencies in docs/operations/cluster.md";
 
 export class ReplicaDivergenceHandler {
   readonly #options: Pick<ClusterNodeOptions, "setAside" | "onError">;
-  readonly #rows: NodeRows;
+  readonly #rows: ReplicaDataManager;
   readonly #members: ClusterMembers;
   #reported: string | undefined;
 
-  constructor(options: ClusterNodeOptions, rows: NodeRows, members: ClusterMembers) {
+  constructor(options: ClusterNodeOptions, rows: ReplicaDataManager, members: ClusterMembers) {
     this.#options = options;
     this.#rows = rows;
     this.#members = members;

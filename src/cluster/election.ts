@@ -8,7 +8,7 @@ import type { NodeRole } from "./cluster-view.ts";
 import { waitUntilReadyToLead } from "./hand-over-waits.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 import type { ClusterMembers } from "./members.ts";
-import type { NodeRows } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./node-rows.ts";
 import { TakeoverBackOff } from "./takeover-back-off.ts";
 import { electionDelayMs } from "./election-delay.ts";
 
@@ -21,7 +21,7 @@ export interface ElectionDependencies {
   readonly timeoutMs: number;
   readonly lease: LeaderLease;
   readonly members: ClusterMembers;
-  readonly rows: Pick<NodeRows, "isChecked">;
+  readonly rows: Pick<ReplicaDataManager, "isChecked">;
   readonly node: { readonly role: NodeRole; readonly index: number };
   /** Returns whether the node is shutting down, and must not become the leader again. */
   readonly isRetired: () => boolean;

@@ -11,10 +11,10 @@ import { Follower } from "../shard/follower.ts";
 import type { FollowerApplyPauser } from "./follower-pauser.ts";
 import type { FollowerServerLifecycle } from "./follower-servers.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import type { NodeRows } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./node-rows.ts";
 
 export interface FollowerLoopDependencies {
-  readonly rows: NodeRows;
+  readonly rows: ReplicaDataManager;
   readonly servers: FollowerServerLifecycle;
   readonly gate: FollowerApplyPauser;
   /** Called when the rows have been verified to match the history of the log stream. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { planHandOvers } from "./hand-overs.ts";
+import { planLeadershipHandOvers } from "./hand-overs.ts";
 import type { LeaderPreferences } from "./hand-overs.ts";
 
 /** The nodes are a, b and c; `leaders` has a letter for each shard. */
@@ -12,11 +12,11 @@ function first(leaders: string, wishes: Partial<LeaderPreferences>): string | un
     });
   });
   const busy = [...leaders].map((_, shard) => shard);
-  const [next] = planHandOvers(replicas, { busy, drained: [], pinned: [], ...wishes });
+  const [next] = planLeadershipHandOvers(replicas, { busy, drained: [], pinned: [], ...wishes });
   return next && `${next.leader.shard} to ${next.to}`;
 }
 
-test("planHandOvers() honours pins and drains, and then balances the leaders", () => {
+test("planLeadershipHandOvers() honours pins and drains, and then balances the leaders", () => {
   const cases: readonly (readonly [string, Partial<LeaderPreferences>, string | undefined])[] = [
     ["abca", {}, undefined],
     ["aaa", {}, "2 to b"],

@@ -14,7 +14,7 @@ export interface LeaderPreferences extends ReplicaAssignment {
   readonly pinned: readonly (readonly [shard: number, node: string])[];
 }
 
-export interface HandOver {
+export interface LeadershipHandOver {
   readonly leader: ShardReplica;
   readonly to: string;
 }
@@ -22,28 +22,30 @@ export interface HandOver {
 /**
  * Returns the possible handovers, most urgent first. Perform only one before calling this again.
  */
-export function planHandOvers(
+export function planLeadershipHandOvers(
   replicas: readonly ShardReplica[],
-  wishes: LeaderPreferences,
-): HandOver[] {
-  const { busy, drained } = wishes;
-  const pinned = new Map(wishes.pinned);
+  preferences: LeaderPreferences,
+): LeadershipHandOver[] {
+  const { busy, drained } = preferences;
+  const pinned = new Map(preferences.pinned);
   // The meta shard comes last, because its handover disconnects the most clients.
   const shards = [...new Set(replicas.map(({ shard }) => shard))].sort((a, b) => b - a);
   const leaders = shards.flatMap((shard) => findShardLeader(replicas, shard) ?? []);
   const loadOf = (node: string): number => {
     return leaders.filter((each) => each.node === node && busy.includes(each.shard)).length;
   };
-  const needed: HandOver[] = [];
-  const evening: HandOver[] = [];
+  const needed: LeadershipHandOver[] = [];
+  const evening: LeadershipHandOver[] = [];
   for (const leader of leaders) {
     const { shard, node } = leader;
     const mayLead = (name: string): boolean => {
-      return !drained.includes(name) && nodeStoresShard(wishes, shard, name);
+      return !drained.includes(name) && nodeStoresShard(preferences, shard, name);
     };
     const able = replicas
       .filter((each) => each.shard === shard && each.role === "following")
-      .filter((each) => nodesStoringShard(wishes, shard) === undefined || each.isCurrent === true)
+      .filter(
+        (each) => nodesStoringShard(preferences, shard) === undefined || each.isCurrent === true,
+      )
       .map((each) => each.node)
       .filter((each) => mayLead(each))
       .sort((a, b) => loadOf(a) - loadOf(b) || (a < b ? -1 : 1));

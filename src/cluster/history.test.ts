@@ -3,19 +3,19 @@ import { test } from "node:test";
 import { memoryStateFile } from "../../test/support/memory-state-file.ts";
 import { isDivergedHistoryError } from "../log/jetstream/local-history.ts";
 import type { RecordIdentity } from "../log/jetstream/local-history.ts";
-import { NodeHistory } from "./history.ts";
+import { NewestRecordTracker } from "./history.ts";
 
 async function at(index: number) {
   const file = memoryStateFile<RecordIdentity>();
   await file.write({ index, crc: 100 + index });
-  return { file, history: await NodeHistory.open(file, "log") };
+  return { file, history: await NewestRecordTracker.open(file, "log") };
 }
 
 function record(index: number) {
   return { index, crc: 100 + index, chain: 99 + index };
 }
 
-test("NodeHistory accepts its own records again, and saves the newest", async () => {
+test("NewestRecordTracker accepts its own records again, and saves the newest", async () => {
   const { file, history } = await at(3);
   for (const index of [2, 3]) history.add(record(index));
   assert.equal(history.newest?.index, 3);
@@ -28,14 +28,14 @@ test("NodeHistory accepts its own records again, and saves the newest", async ()
   assert.equal(await file.read(), undefined);
 });
 
-test("NodeHistory rejects a record that contradicts its newest record or does not continue it", async () => {
+test("NewestRecordTracker rejects a record that contradicts its newest record or does not continue it", async () => {
   const { history } = await at(3);
   assert.throws(() => history.add({ ...record(3), crc: 1 }), isDivergedHistoryError);
   assert.throws(() => history.add({ ...record(4), chain: 1 }), isDivergedHistoryError);
   assert.deepEqual(history.newest, { index: 3, crc: 103 });
 });
 
-test("NodeHistory saves again after a failure", async () => {
+test("NewestRecordTracker saves again after a failure", async () => {
   const { file, history } = await at(3);
   const { write } = file;
   history.add(record(4));

@@ -6,14 +6,14 @@
 import { divergedHistoryError } from "../log/jetstream/local-history.ts";
 import type { LocalHistory, RecordIdentity } from "../log/jetstream/local-history.ts";
 import type { Disk } from "../ports/disk.ts";
-import { stateFile } from "./state-file.ts";
+import { createStateFile } from "./state-file.ts";
 import type { StateFile } from "./state-file.ts";
 
-export function historyFile(disk: Disk, directory: string): StateFile<RecordIdentity> {
-  return stateFile<RecordIdentity>(disk, directory, "history");
+export function newestRecordFile(disk: Disk, directory: string): StateFile<RecordIdentity> {
+  return createStateFile<RecordIdentity>(disk, directory, "history");
 }
 
-export class NodeHistory implements LocalHistory {
+export class NewestRecordTracker implements LocalHistory {
   readonly #file: StateFile<RecordIdentity>;
   readonly #stream: string;
   #newest: RecordIdentity | undefined;
@@ -31,8 +31,8 @@ export class NodeHistory implements LocalHistory {
   }
 
   /** Loads the history from `file`. `stream` is the name of the log stream, for error messages. */
-  static async open(file: StateFile<RecordIdentity>, stream: string): Promise<NodeHistory> {
-    return new NodeHistory(file, stream, await file.read());
+  static async open(file: StateFile<RecordIdentity>, stream: string): Promise<NewestRecordTracker> {
+    return new NewestRecordTracker(file, stream, await file.read());
   }
 
   get newest(): RecordIdentity | undefined {

@@ -4,8 +4,8 @@ import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import type { Channel } from "../ports/network.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { LeaderNetwork } from "./leader-network.ts";
-import { peerName, ReplicaRoster } from "./roster.ts";
+import { ShardLeaderNetwork } from "./leader-network.ts";
+import { replicaPeerName, ReplicaRoster } from "./roster.ts";
 
 async function leaders() {
   const clock = new SimulatedClock();
@@ -13,10 +13,13 @@ async function leaders() {
   const all = new SimulatedNetwork(random);
   const start = async (shard: number, node: string, epoch: number) => {
     const own = () => ({ shard, node, role: "leading", epoch, index: 0 }) as const;
-    const peers = all.connect(peerName(own()), clock);
+    const peers = all.connect(replicaPeerName(own()), clock);
     const state = { holdsLease: true, heard: [] as string[] };
     const parts = { clock, random, peers, own, holdsLease: () => state.holdsLease };
-    const network = new LeaderNetwork({ ...parts, roster: new ReplicaRoster(peers, clock, own) });
+    const network = new ShardLeaderNetwork({
+      ...parts,
+      roster: new ReplicaRoster(peers, clock, own),
+    });
     const read = (channel: Channel): Channel => {
       const data = (bytes: Buffer): void => void state.heard.push(String(bytes));
       channel.read({ data, closed: () => void state.heard.push("closed") });
@@ -34,7 +37,7 @@ async function leaders() {
   return { clock, start, meta: await start(0, "a", 1), other: await start(1, "b", 1) };
 }
 
-test("LeaderNetwork delivers nothing to a leader whose lease has expired", async () => {
+test("ShardLeaderNetwork delivers nothing to a leader whose lease has expired", async () => {
   const { clock, meta, other } = await leaders();
   const channel = await other.dial();
   meta.state.holdsLease = false;
@@ -45,7 +48,7 @@ test("LeaderNetwork delivers nothing to a leader whose lease has expired", async
   assert.equal(meta.state.heard.join(""), "ab");
 });
 
-test("LeaderNetwork ends the channels of a leader that has been replaced", async () => {
+test("ShardLeaderNetwork ends the channels of a leader that has been replaced", async () => {
   const { start, meta, other } = await leaders();
   assert.ok((await other.dial()) !== undefined);
   const next = await start(1, "c", 2);

@@ -12,11 +12,11 @@ import type { Clock } from "../ports/clock.ts";
 import type { Channel, ChannelReader, NetworkListener, Network } from "../ports/network.ts";
 import type { Random } from "../ports/random.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { LINK_VERSION } from "./link.ts";
-import type { NodeStream } from "./node-stream.ts";
-import { NodeStreams } from "./node-streams.ts";
+import { LINK_PROTOCOL_VERSION } from "./link.ts";
+import type { InterNodeStream } from "./node-stream.ts";
+import { InterNodeMultiplexer } from "./node-streams.ts";
 import type { PeerMessaging } from "./peers.ts";
-import { findShardLeader, peerName } from "./roster.ts";
+import { findShardLeader, replicaPeerName } from "./roster.ts";
 import type { ReplicaRoster, ShardReplica } from "./roster.ts";
 
 const ACCEPT_MS_MAX = 1_000;
@@ -24,7 +24,7 @@ const LEASE_POLL_MS = 20;
 
 type Leadership = Pick<ShardReplica, "shard" | "epoch">;
 
-export interface LeaderNetworkDependencies {
+export interface ShardLeaderNetworkDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly peers: PeerMessaging;
@@ -34,18 +34,22 @@ export interface LeaderNetworkDependencies {
   readonly holdsLease: () => boolean;
 }
 
-export class LeaderNetwork implements Network {
-  readonly #parts: LeaderNetworkDependencies;
-  readonly #streams: NodeStreams;
+export class ShardLeaderNetwork implements Network {
+  readonly #parts: ShardLeaderNetworkDependencies;
+  readonly #streams: InterNodeMultiplexer;
   /** The open streams, each with the shard and epoch of its remote end. */
-  readonly #open = new Map<NodeStream, Leadership>();
+  readonly #open = new Map<InterNodeStream, Leadership>();
   #accept: ((channel: Channel) => void) | undefined;
 
-  constructor(parts: LeaderNetworkDependencies) {
+  constructor(parts: ShardLeaderNetworkDependencies) {
     this.#parts = parts;
-    const onStream = (port: string, stream: NodeStream): boolean =>
+    const onStream = (port: string, stream: InterNodeStream): boolean =>
       this.#acceptStream(port, stream);
-    this.#streams = new NodeStreams({ ...parts, node: peerName(parts.own()), onStream });
+    this.#streams = new InterNodeMultiplexer({
+      ...parts,
+      node: replicaPeerName(parts.own()),
+      onStream,
+    });
     parts.roster.onHeartbeat(({ shard, epoch }) => {
       for (const [stream, other] of this.#open) {
         if (other.shard === shard && other.epoch < epoch) stream.destroy();
@@ -62,8 +66,8 @@ export class LeaderNetwork implements Network {
     const { roster, own, holdsLease, clock } = this.#parts;
     const leader = findShardLeader(roster.replicas, Number(address));
     if (leader === undefined || !holdsLease()) throw noLeader(address);
-    const port = ["link", LINK_VERSION, own().shard, own().epoch, leader.epoch].join(" ");
-    const stream = this.#streams.open(peerName(leader), { port, ends: {} });
+    const port = ["link", LINK_PROTOCOL_VERSION, own().shard, own().epoch, leader.epoch].join(" ");
+    const stream = this.#streams.open(replicaPeerName(leader), { port, ends: {} });
     const isTaken = await awaitWithTimeout(clock, ACCEPT_MS_MAX, stream.isAccepted);
     if (isTaken === true && !stream.destroyed) return this.#channelOf(stream, leader);
     stream.destroy();
@@ -74,10 +78,10 @@ export class LeaderNetwork implements Network {
     this.#streams.close();
   }
 
-  #acceptStream(port: string, stream: NodeStream): boolean {
+  #acceptStream(port: string, stream: InterNodeStream): boolean {
     const [, version, shard = 0, epoch = 0, asked] = port.split(" ").map(Number);
     const { own, holdsLease } = this.#parts;
-    const isForUs = version === LINK_VERSION && asked === own().epoch && holdsLease();
+    const isForUs = version === LINK_PROTOCOL_VERSION && asked === own().epoch && holdsLease();
     if (this.#accept === undefined || !isForUs || this.#isReplaced({ shard, epoch })) return false;
     stream.accept();
     this.#accept(this.#channelOf(stream, { shard, epoch }));
@@ -88,7 +92,7 @@ export class LeaderNetwork implements Network {
     return this.#parts.roster.epochOf(shard) > epoch;
   }
 
-  #channelOf(stream: NodeStream, other: Leadership): Channel {
+  #channelOf(stream: InterNodeStream, other: Leadership): Channel {
     this.#open.set(stream, other);
     stream.once("close", () => this.#open.delete(stream));
     return {
@@ -101,7 +105,7 @@ export class LeaderNetwork implements Network {
     };
   }
 
-  #read(stream: NodeStream, reader: ChannelReader): void {
+  #read(stream: InterNodeStream, reader: ChannelReader): void {
     const { clock, holdsLease } = this.#parts;
     stream.on("data", (bytes: Buffer) => {
       if (holdsLease()) return reader.data(bytes);

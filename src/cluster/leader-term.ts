@@ -15,7 +15,7 @@ import type { LogRetentionTracker } from "./log-retention.ts";
 import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions, LeaderServices } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";
-import type { NodeRows } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./node-rows.ts";
 
 /** The interval at which a leader with a full disk tries to hand over. */
 const FULL_DISK_RETRY_MS = 10_000;
@@ -26,7 +26,7 @@ export interface LeaderTermDependencies {
   readonly timeoutMs: number;
   readonly lease: LeaderLease;
   readonly members: ClusterMembers;
-  readonly rows: NodeRows;
+  readonly rows: ReplicaDataManager;
   readonly holds: LogRetentionTracker;
   /** Returns the index of the node's newest record. */
   readonly index: () => number;

@@ -19,14 +19,18 @@ export type LeaseHeartbeatMessage = {
 export class LeaseRenewerThread implements BackgroundLeaseRenewer {
   readonly #worker: Worker;
   readonly #port: MessagePort;
-  readonly #place: () => LeaseRenewerOptions;
+  readonly #getOptions: () => LeaseRenewerOptions;
 
-  constructor(program: string, place: () => LeaseRenewerOptions, warn?: (message: string) => void) {
+  constructor(
+    program: string,
+    getOptions: () => LeaseRenewerOptions,
+    warn?: (message: string) => void,
+  ) {
     // The port is polled and has no listener, because after a stall renewals must be read before
     // any other event.
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
-    this.#place = place;
+    this.#getOptions = getOptions;
     this.#worker = new Worker(program, { workerData: port2, transferList: [port2] });
     this.#worker.on("error", (error) => {
       warn?.(`The lease is no longer renewed during long operations: ${String(error)}`);
@@ -36,7 +40,7 @@ export class LeaseRenewerThread implements BackgroundLeaseRenewer {
 
   beat(held: LeaseRenewal | undefined): void {
     const message: LeaseHeartbeatMessage =
-      held === undefined ? null : { held, place: this.#place() };
+      held === undefined ? null : { held, place: this.#getOptions() };
     this.#port.postMessage(message, []);
   }
 

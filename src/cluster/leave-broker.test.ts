@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import { leaveCutOffBrokers } from "./leave-broker.ts";
+import { switchBrokerWhenIsolated } from "./leave-broker.ts";
 
 test("a connection switches servers only if its server fails and another one works", async () => {
   const clock = new SimulatedClock();
   const state = { current: "a" as string | undefined, answering: "abc", running: "abc" };
   let isInMinority = false;
   const warnings: string[] = [];
-  const watching = leaveCutOffBrokers(
+  const watching = switchBrokerWhenIsolated(
     {
       servers: ["a", "b", "c"],
       current: () => state.current,
@@ -53,7 +53,7 @@ test("a connection switches servers only if its server fails and another one wor
 test("a connection does not move to a cut-off stream leader that briefly still responds", async () => {
   const clock = new SimulatedClock();
   let current: string | undefined = "a";
-  const watching = leaveCutOffBrokers(
+  const watching = switchBrokerWhenIsolated(
     {
       servers: ["a", "b", "c"],
       current: () => current,

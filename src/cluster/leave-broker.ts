@@ -34,7 +34,7 @@ export interface BrokerSwitchCallbacks {
 }
 
 /** Monitors the connection until it is closed. */
-export async function leaveCutOffBrokers(
+export async function switchBrokerWhenIsolated(
   brokers: BrokerSwitcher,
   clock: Clock,
   { warn, onMinority }: BrokerSwitchCallbacks,

@@ -4,20 +4,20 @@ import { CronosError, toCronosError } from "../base/errors.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedNetwork } from "../ports/simulated-network.ts";
-import { Link } from "./link.ts";
-import type { LinkHost } from "./link.ts";
+import { ShardLink } from "./link.ts";
+import type { ShardLinkDependencies } from "./link.ts";
 
-async function linked(serve: LinkHost["serve"]) {
+async function linked(serve: ShardLinkDependencies["serve"]) {
   const clock = new SimulatedClock();
   const host = new SimulatedNetwork({ clock, random: new SeededRandom(1), delayMsMax: 0 }).host();
   const heard: number[] = [];
   const parts = { clock, serve, describe: toCronosError, failed: assert.ifError, closed: () => {} };
   const time = { now: 7, notBefore: (ms: number) => void heard.push(ms) };
-  await host.listen("a", (channel) => new Link(channel, { ...parts, time }));
-  return { host, heard, link: new Link(await host.connect("a"), { ...parts, time }) };
+  await host.listen("a", (channel) => new ShardLink(channel, { ...parts, time }));
+  return { host, heard, link: new ShardLink(await host.connect("a"), { ...parts, time }) };
 }
 
-test("Link sends all messages of a tick in one frame, in order, with its time", async () => {
+test("ShardLink sends all messages of a tick in one frame, in order, with its time", async () => {
   const served: unknown[] = [];
   const { link, heard } = await linked((name, args) => served.push(name) && args);
   const values = [Buffer.alloc(100_000, 1), 5n, "\xff", undefined];

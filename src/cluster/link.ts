@@ -7,9 +7,9 @@
  *            4  n  [time of the sender's shard, messages], in V8's serialization format
  *
  * Nodes of a cluster may run different releases. Changing this format or the meaning of a call
- * requires a new LINK_VERSION, which rules out a rolling upgrade. Adding a call does not, because
- * an unknown call simply fails. Calls are never resent: if the link closes before the response, the
- * outcome is unknown.
+ * requires a new LINK_PROTOCOL_VERSION, which rules out a rolling upgrade. Adding a call does not,
+ * because an unknown call simply fails. Calls are never resent: if the link closes before the
+ * response, the outcome is unknown.
  */
 import { DefaultDeserializer, DefaultSerializer } from "node:v8";
 import { isBytes } from "../base/any-realm.ts";
@@ -19,7 +19,7 @@ import { unknownOutcomeError } from "../base/outcome.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Channel } from "../ports/network.ts";
 
-export const LINK_VERSION = 4;
+export const LINK_PROTOCOL_VERSION = 4;
 
 /** The link is closed when this many sent bytes are waiting for the other process to read them. */
 const WAITING_BYTES_MAX = 512 * 1024 * 1024;
@@ -45,7 +45,7 @@ export interface CausalClock {
   notBefore(time: number): void;
 }
 
-export interface LinkHost {
+export interface ShardLinkDependencies {
   readonly clock: Clock;
   readonly time: CausalClock;
   /** Handles a call or a notice from the other process. */
@@ -66,9 +66,9 @@ interface Caller {
   reject(error: CronosError): void;
 }
 
-export class Link {
+export class ShardLink {
   readonly #channel: Channel;
-  readonly #host: LinkHost;
+  readonly #deps: ShardLinkDependencies;
   readonly #callers = new Map<number, Caller>();
   #lastId = 0;
   #outgoing: Message[] = [];
@@ -78,9 +78,9 @@ export class Link {
   #neededBytes = 0;
   #isClosed = false;
 
-  constructor(channel: Channel, host: LinkHost) {
+  constructor(channel: Channel, host: ShardLinkDependencies) {
     this.#channel = channel;
-    this.#host = host;
+    this.#deps = host;
     channel.read({ data: (bytes) => this.#receive(bytes), closed: () => this.close() });
   }
 
@@ -105,14 +105,14 @@ export class Link {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#channel.close();
-    this.#host.closed();
+    this.#deps.closed();
     for (const caller of this.#callers.values()) caller.reject(lostResponseError());
     this.#callers.clear();
   }
 
   #send(message: Message): void {
     if (this.#isClosed) return;
-    if (this.#outgoing.push(message) === 1) this.#host.clock.soon(() => this.#write());
+    if (this.#outgoing.push(message) === 1) this.#deps.clock.soon(() => this.#write());
   }
 
   #write(): void {
@@ -122,7 +122,7 @@ export class Link {
     const serializer = new DefaultSerializer();
     serializer.writeRawBytes(noLength);
     serializer.writeHeader();
-    serializer.writeValue([this.#host.time.now, messages]);
+    serializer.writeValue([this.#deps.time.now, messages]);
     const frame = serializer.releaseBuffer();
     frame.writeUInt32LE(frame.length - LENGTH_BYTES);
     this.#channel.write(frame);
@@ -149,7 +149,7 @@ export class Link {
     const deserializer = new DefaultDeserializer(frame);
     deserializer.readHeader();
     const [time, messages] = deserializer.readValue() as [number, Message[]];
-    this.#host.time.notBefore(time);
+    this.#deps.time.notBefore(time);
     for (const message of messages) {
       if (this.#isClosed) return;
       if (message[0] === NOTICE) this.#handleNotice(message[1], message[2]);
@@ -165,17 +165,17 @@ export class Link {
 
   #handleNotice(name: string, args: readonly unknown[]): void {
     try {
-      this.#host.serve(name, args);
+      this.#deps.serve(name, args);
     } catch (error) {
-      this.#host.failed(error);
+      this.#deps.failed(error);
     }
   }
 
   async #handleCall(name: string, args: readonly unknown[], id: number): Promise<void> {
     try {
-      this.#send([RESULT, id, await this.#host.serve(name, args)]);
+      this.#send([RESULT, id, await this.#deps.serve(name, args)]);
     } catch (error) {
-      const { code, message, details } = this.#host.describe(error);
+      const { code, message, details } = this.#deps.describe(error);
       const plain = Object.entries(details).filter(([, value]) => isPlain(value));
       this.#send([FAILURE, id, code, message, Object.fromEntries(plain)]);
     }

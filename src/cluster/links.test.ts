@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedNetwork } from "../ports/simulated-network.ts";
-import { Links, RESTART_WAIT_MS_MAX } from "./links.ts";
+import { ShardLinkManager, SHARD_RESTART_WAIT_MS_MAX } from "./links.ts";
 
 function processes() {
   const clock = new SimulatedClock();
@@ -12,7 +12,7 @@ function processes() {
     const host = network.host();
     const time = { now: 0, notBefore: () => {} };
     const parts = { network: host, addressOf: String, clock, time, onFault: assert.ifError };
-    const links = new Links({ own, ...parts });
+    const links = new ShardLinkManager({ own, ...parts });
     const service = links.offer<{ who(): string }>("test", {
       who: (from) => `${from} asks ${own}`,
     });
@@ -23,7 +23,7 @@ function processes() {
   return { clock, start };
 }
 
-test("Links serves local calls at once, and dials until the other process listens", async () => {
+test("ShardLinkManager serves local calls at once, and dials until the other process listens", async () => {
   const { clock, start } = processes();
   const second = await start(1);
   assert.equal(await second.service.call(1, "who"), "1 asks 1");
@@ -44,7 +44,7 @@ test("requests wait for a restarting process, up to a timeout", async () => {
   await clock.advance(100);
   assert.equal(first.links.whenUp(1), undefined);
   second.host.die();
-  await clock.advance(RESTART_WAIT_MS_MAX - 1);
+  await clock.advance(SHARD_RESTART_WAIT_MS_MAX - 1);
   const waiting = first.links.whenUp(1);
   assert.ok(waiting !== undefined);
   await clock.advance(2);

@@ -12,7 +12,7 @@ import { notRunError } from "../base/outcome.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Channel, NetworkListener, Network } from "../ports/network.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { Link } from "./link.ts";
+import { ShardLink } from "./link.ts";
 import type { CausalClock } from "./link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
@@ -23,9 +23,9 @@ const FAST_REDIAL = { failures: 40, ms: 10 };
 const SLOW_REDIAL = { failures: 130, ms: 1_000 };
 const DELIVERY_MS_MAX = 2_000;
 /** How long requests wait for a process to restart after it has exited. */
-export const RESTART_WAIT_MS_MAX = 10_000;
+export const SHARD_RESTART_WAIT_MS_MAX = 10_000;
 
-export interface LinksDependencies {
+export interface ShardLinkManagerDependencies {
   /** The shard number of this process. */
   readonly own: number;
   readonly network: Network;
@@ -50,14 +50,14 @@ type Result<Call> = Call extends (...args: never) => infer Value ? Awaited<Value
  * The implementations of a service's calls. Each receives the caller's shard number before the
  * arguments.
  */
-export type ServiceHandlers<Calls> = {
+export type ShardRpcHandlers<Calls> = {
   readonly [Name in keyof Calls]: (
     from: number,
     ...args: Arguments<Calls[Name]>
   ) => Result<Calls[Name]> | Promise<Result<Calls[Name]>>;
 };
 
-export interface LinkService<Calls> {
+export interface ShardRpcClient<Calls> {
   /**
    * Calls the process of a shard, directly if it is the local shard. Rejects with UNAVAILABLE if
    * there is no link.
@@ -93,15 +93,15 @@ interface Outage {
   end(): void;
 }
 
-export class Links {
+export class ShardLinkManager {
   readonly own: number;
-  /** Converts an error before it is sent to a remote caller. See LinkHost. */
+  /** Converts an error before it is sent to a remote caller. See ShardLinkDependencies. */
   describe: (error: unknown) => CronosError = toCronosError;
   handshake: LinkHandshake | undefined;
-  readonly #parts: LinksDependencies;
-  readonly #links: (Link | undefined)[] = [];
+  readonly #parts: ShardLinkManagerDependencies;
+  readonly #links: (ShardLink | undefined)[] = [];
   /** The links whose handshake is not complete. */
-  readonly #waiting = new Set<Link>();
+  readonly #waiting = new Set<ShardLink>();
   readonly #outages: (Outage | undefined)[] = [];
   readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
   readonly #services: string[] = [];
@@ -113,7 +113,7 @@ export class Links {
   #listening: NetworkListener | undefined;
   #isClosed = false;
 
-  constructor(parts: LinksDependencies) {
+  constructor(parts: ShardLinkManagerDependencies) {
     this.#parts = parts;
     this.own = parts.own;
   }
@@ -155,7 +155,7 @@ export class Links {
    * Registers a service and returns its client. All services must be registered before the first
    * link opens.
    */
-  offer<Calls>(service: string, handlers: ServiceHandlers<Calls>): LinkService<Calls> {
+  offer<Calls>(service: string, handlers: ShardRpcHandlers<Calls>): ShardRpcClient<Calls> {
     this.#services.push(service);
     const names = new Map<string, string>();
     for (const [name, handler] of Object.entries(handlers)) {
@@ -268,7 +268,7 @@ export class Links {
     const hello = (): void => {
       link.notify("hello", [this.own, this.handshake?.greeting(shard), this.#services]);
     };
-    const link: Link = new Link(channel, {
+    const link: ShardLink = new ShardLink(channel, {
       ...this.#parts,
       describe: (error) => withShard(this.describe(error), this.own),
       failed: this.#parts.onFault,
@@ -294,7 +294,7 @@ export class Links {
     if (dialled !== undefined) hello();
   }
 
-  #up(shard: number, link: Link): void {
+  #up(shard: number, link: ShardLink): void {
     if (this.#isClosed) return link.close();
     this.#waiting.delete(link);
     this.drop(shard);
@@ -321,7 +321,7 @@ export class Links {
 
   #beginOutage(shard: number): void {
     const gap: Outage = { over: undefined, end: () => {} };
-    const timer = this.#parts.clock.after(RESTART_WAIT_MS_MAX, () => gap.end());
+    const timer = this.#parts.clock.after(SHARD_RESTART_WAIT_MS_MAX, () => gap.end());
     gap.over = new Promise((resolve) => {
       gap.end = () => {
         timer.cancel();

@@ -73,10 +73,10 @@ export class ClusterMembers {
 
   /** Records and returns a heartbeat. Malformed heartbeats and this node's own are ignored. */
   receive(bytes: Buffer): Heartbeat | undefined {
-    const news = decodeHeartbeat(bytes);
-    if (news === undefined || news.node === this.#node) return undefined;
-    this.#members.set(news.node, { ...news, heardAt: this.#clock.monotonic() });
-    return news;
+    const heartbeat = decodeHeartbeat(bytes);
+    if (heartbeat === undefined || heartbeat.node === this.#node) return undefined;
+    this.#members.set(heartbeat.node, { ...heartbeat, heardAt: this.#clock.monotonic() });
+    return heartbeat;
   }
 
   /** Returns how long this node, which is at record `index`, has been behind another node. */
@@ -162,8 +162,8 @@ export class ClusterMembers {
   }
 }
 
-export function encodeHeartbeat(news: Heartbeat): Buffer {
-  return Buffer.from(JSON.stringify({ featureLevel: FEATURE_LEVEL, ...news }));
+export function encodeHeartbeat(heartbeat: Heartbeat): Buffer {
+  return Buffer.from(JSON.stringify({ featureLevel: FEATURE_LEVEL, ...heartbeat }));
 }
 
 function decodeHeartbeat(bytes: Buffer): Heartbeat | undefined {

@@ -105,7 +105,7 @@ async function renew(
 async function append(lease: LeaderLease, options: MoveLogOptions): Promise<void> {
   const { own, stream, clock, random } = options;
   const { epoch } = lease.claim;
-  const begin = await beginning(own);
+  const begin = await logStartPosition(own);
   const log = await openStreamLog({ stream, clock, random, epoch, begin });
   try {
     // Check again, because another node may have written to the stream since the first check.
@@ -131,7 +131,7 @@ function appendRecord(log: Log, { body, ...record }: LogRecord): Promise<void> {
 }
 
 /** Returns the position after which the log starts in the stream. */
-async function beginning(own: SegmentLog): Promise<RecordIndexAndCrc> {
+async function logStartPosition(own: SegmentLog): Promise<RecordIndexAndCrc> {
   const { first } = own;
   if (first > own.head) {
     // Append an empty record to a fully trimmed log, because only a record can carry the log's time

@@ -14,14 +14,14 @@ import { hasQuorum } from "./stream-views.ts";
 /** `preference` must be the object with which the connection was created. */
 export function createNatsBrokerSwitcher(
   connection: NatsConnection,
-  place: BrokerConnectionOptions,
+  options: BrokerConnectionOptions,
   preference: ServerPreference,
 ): BrokerSwitcher {
-  const { servers, shard, timeoutMs: timeout = NATS_REQUEST_TIMEOUT_MS } = place;
+  const { servers, shard, timeoutMs: timeout = NATS_REQUEST_TIMEOUT_MS } = options;
   const answersOver = async (over: NatsConnection): Promise<boolean> => {
     try {
       const { streams } = await jetstreamManager(over, { timeout, checkAPI: false });
-      return hasQuorum((await streams.info(streamNameOf(`${shard}-lease`, place))).cluster);
+      return hasQuorum((await streams.info(streamNameOf(`${shard}-lease`, options))).cluster);
     } catch (error) {
       return isStreamMissing(error);
     }
@@ -31,7 +31,7 @@ export function createNatsBrokerSwitcher(
     current: () => (connection.isClosed() ? undefined : connection.getServer()),
     answers: () => answersOver(connection),
     async probe(server) {
-      const other = await connectNatsServer([server, ...servers], place).catch(() => undefined);
+      const other = await connectNatsServer([server, ...servers], options).catch(() => undefined);
       if (other === undefined) return "unreachable";
       return (await answersOver(other).finally(() => other.close())) ? "answers" : "connects";
     },

@@ -21,17 +21,21 @@ export interface LeaseRenewerOptions extends ShardStreamSettings, Omit<NatsOptio
 }
 
 export async function connectLeaseRenewer(
-  place: LeaseRenewerOptions,
+  options: LeaseRenewerOptions,
 ): Promise<LeaseRenewerConnection> {
-  const { servers, login, news } = place;
+  const { servers, login, news } = options;
   const credentials = login && (() => login);
-  const connection = await connectNatsServer(servers, { ...place, credentials });
-  const tell = (): void => {
+  const connection = await connectNatsServer(servers, { ...options, credentials });
+  const publishHeartbeats = (): void => {
     for (const { subject, data } of news) connection.publish(subject, data);
   };
   const close = () => connection.close();
   try {
-    return { leases: await NatsShardStream.open(connection, place), repeatHeartbeat: tell, close };
+    return {
+      leases: await NatsShardStream.open(connection, options),
+      repeatHeartbeat: publishHeartbeats,
+      close,
+    };
   } catch (error) {
     await close();
     throw error;

@@ -6,9 +6,9 @@ import { requireServer } from "../../test/support/real-server.ts";
 import { hasCode } from "../../test/support/test-shard.ts";
 import { until } from "../../test/support/until.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
-import { NatsPeers } from "./nats-peers.ts";
+import { NatsPeerMessaging } from "./nats-peers.ts";
 
-test("NatsPeers broadcasts to all nodes and sends requests to one", async (t) => {
+test("NatsPeerMessaging broadcasts to all nodes and sends requests to one", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await openNatsAccount(program);
@@ -17,7 +17,7 @@ test("NatsPeers broadcasts to all nodes and sends requests to one", async (t) =>
     ["a", "b", "c"].map(async (node) => {
       const connection = await connectNats(cluster.addresses, longTimeoutOptions);
       t.after(() => connection.close());
-      const peers = new NatsPeers(connection, { shard: "s", node, timeoutMs: 3_000 });
+      const peers = new NatsPeerMessaging(connection, { shard: "s", node, timeoutMs: 3_000 });
       const heard: string[] = [];
       const hear = new Promise<void>((resolve) => {
         peers.onBroadcast((news) => {

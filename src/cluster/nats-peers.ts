@@ -32,7 +32,7 @@ const ANSWER_TIMEOUTS = 5;
  */
 const nextHeader = "Cronosdb-Next";
 
-export interface NatsPeersOptions extends ClusterNameOptions {
+export interface NatsPeerMessagingOptions extends ClusterNameOptions {
   /** The shard's name. Shard and node names consist of letters, digits, "-" and "_". */
   readonly shard: string;
   readonly node: string;
@@ -43,8 +43,8 @@ export interface NatsPeersOptions extends ClusterNameOptions {
  * Returns the subject for a shard's heartbeats, which is also the prefix of its nodes' other
  * subjects.
  */
-export function heartbeatSubjectOf(place: NatsPeersOptions): string {
-  return `${clusterPrefixOf(place)}.nodes.${place.shard}`;
+export function heartbeatSubjectOf(options: NatsPeerMessagingOptions): string {
+  return `${clusterPrefixOf(options)}.nodes.${options.shard}`;
 }
 
 export interface SentHeartbeat {
@@ -52,7 +52,7 @@ export interface SentHeartbeat {
   readonly data: Uint8Array;
 }
 
-export class NatsPeers implements PeerMessaging {
+export class NatsPeerMessaging implements PeerMessaging {
   lastHeartbeat: SentHeartbeat | undefined;
   readonly #connection: NatsConnection;
   readonly #subject: string;
@@ -62,22 +62,22 @@ export class NatsPeers implements PeerMessaging {
   readonly #subscriptions: Subscription[] = [];
 
   /** The caller keeps ownership of the connection and must close it. */
-  constructor(connection: NatsConnection, place: NatsPeersOptions) {
+  constructor(connection: NatsConnection, options: NatsPeerMessagingOptions) {
     this.#connection = connection;
-    this.#subject = heartbeatSubjectOf(place);
-    this.#node = place.node;
-    this.#answerMsMax = ANSWER_TIMEOUTS * (place.timeoutMs ?? defaultClusterTimeouts.timeoutMs);
+    this.#subject = heartbeatSubjectOf(options);
+    this.#node = options.node;
+    this.#answerMsMax = ANSWER_TIMEOUTS * (options.timeoutMs ?? defaultClusterTimeouts.timeoutMs);
   }
 
-  broadcast(news: Uint8Array): void {
+  broadcast(heartbeat: Uint8Array): void {
     // Copy the bytes, because passing a view to another thread would copy its whole buffer.
-    this.lastHeartbeat = { subject: this.#subject, data: new Uint8Array(news) };
+    this.lastHeartbeat = { subject: this.#subject, data: new Uint8Array(heartbeat) };
     // Losing a heartbeat while disconnected is harmless, because the next one follows within a
     // second.
-    if (!this.#connection.isClosed()) this.#connection.publish(this.#subject, news);
+    if (!this.#connection.isClosed()) this.#connection.publish(this.#subject, heartbeat);
   }
 
-  onBroadcast(listener: (news: Buffer) => void): void {
+  onBroadcast(listener: (heartbeat: Buffer) => void): void {
     this.#subscribe(this.#subject, (data) => listener(data));
   }
 

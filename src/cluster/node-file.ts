@@ -5,7 +5,7 @@
  */
 import type { LogPosition } from "../log/segments/segment-format.ts";
 import type { Disk } from "../ports/disk.ts";
-import { stateFile } from "./state-file.ts";
+import { createStateFile } from "./state-file.ts";
 import type { StateFile } from "./state-file.ts";
 
 /**
@@ -14,8 +14,8 @@ import type { StateFile } from "./state-file.ts";
  */
 const MADE_WITHIN_MS = 60_000;
 
-export interface NodeState {
-  /** The creation time of the log stream (see isSameLog()). */
+export interface StoredNodeState {
+  /** The creation time of the log stream (see isSameStreamCreationTime()). */
   readonly log: string;
   /**
    * The position at the last clean shutdown. It is absent while the node runs and after a crash,
@@ -46,11 +46,11 @@ export interface ShutdownPosition {
  * Returns whether two creation times belong to the same stream. A recreated stream is a different
  * log.
  */
-export function isSameLog(madeAt: string, otherMadeAt: string): boolean {
+export function isSameStreamCreationTime(madeAt: string, otherMadeAt: string): boolean {
   const apartMs = Math.abs(Date.parse(madeAt) - Date.parse(otherMadeAt));
   return madeAt === otherMadeAt || apartMs < MADE_WITHIN_MS;
 }
 
-export function nodeFile(disk: Disk, directory: string): StateFile<NodeState> {
-  return stateFile<NodeState>(disk, directory, "node");
+export function nodeStateFile(disk: Disk, directory: string): StateFile<StoredNodeState> {
+  return createStateFile<StoredNodeState>(disk, directory, "node");
 }

@@ -16,7 +16,7 @@ import type { RowCopyProgressFile } from "./copy-rows.ts";
 import type { ClusterTimeouts } from "./deadlines.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
 import type { PeerMessaging } from "./peers.ts";
-import type { DurableRows } from "./replica-check.ts";
+import type { DurableReadView } from "./replica-check.ts";
 import type { StateFile } from "./state-file.ts";
 
 /** The database and services that run while the node is the leader. */
@@ -26,7 +26,7 @@ export interface LeaderServices {
   /** Writes the rows that are in memory to the base tree. */
   flush?(): Promise<void>;
   /** Returns the durable rows, for comparing replicas. */
-  durableRows?(): DurableRows | undefined;
+  durableRows?(): DurableReadView | undefined;
   /** Closes the services, the shard and the log. The replica's base tree stays open. */
   close(): Promise<void>;
 }

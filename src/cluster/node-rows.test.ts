@@ -4,17 +4,17 @@ import { memoryStateFile } from "../../test/support/memory-state-file.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import { NodeRows } from "./node-rows.ts";
+import { ReplicaDataManager } from "./node-rows.ts";
 
 async function opened() {
   const clock = new SimulatedClock();
   const files = { copyPlace: memoryStateFile(), historyFile: memoryStateFile() };
   const base = openMemoryTree(new MemoryTreeStorage());
   const options = { ...files, clock, base, log: { name: "log" }, memtableBytesMax: 1_000 };
-  return { clock, rows: await NodeRows.open(options as unknown as ClusterNodeOptions) };
+  return { clock, rows: await ReplicaDataManager.open(options as unknown as ClusterNodeOptions) };
 }
 
-test("NodeRows persists new records every 3 s, one flush at a time", async () => {
+test("ReplicaDataManager persists new records every 3 s, one flush at a time", async () => {
   const { clock, rows } = await opened();
   const ends: (() => void)[] = [];
   const owner = { flush: () => new Promise<void>((resolve) => ends.push(resolve)) };
@@ -31,7 +31,7 @@ test("NodeRows persists new records every 3 s, one flush at a time", async () =>
   assert.equal(await flushesAfter(1, 2), 2);
 });
 
-test("NodeRows may be copied only while they are checked and not discarded", async () => {
+test("ReplicaDataManager may be copied only while they are checked and not discarded", async () => {
   const { rows } = await opened();
   assert.equal(rows.mayBeCopied, false);
   rows.isChecked = true;

@@ -13,7 +13,7 @@ import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
 import { copyVerifiedRows } from "./checked-copy.ts";
 import type { RowCopyPeerSelector } from "./checked-copy.ts";
-import { NodeHistory } from "./history.ts";
+import { NewestRecordTracker } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 
 /**
@@ -22,8 +22,8 @@ import type { ClusterNodeOptions } from "./node-options.ts";
  */
 const PERSIST_MS = 3_000;
 
-export class NodeRows {
-  readonly history: NodeHistory;
+export class ReplicaDataManager {
+  readonly history: NewestRecordTracker;
   readonly #options: ClusterNodeOptions;
   replica: Replica;
   /** Whether the rows matched the history of the log stream at the last check. */
@@ -33,7 +33,11 @@ export class NodeRows {
   #persisted = { index: 0, at: 0 };
   #isPersisting = false;
 
-  private constructor(options: ClusterNodeOptions, history: NodeHistory, mustCopy: boolean) {
+  private constructor(
+    options: ClusterNodeOptions,
+    history: NewestRecordTracker,
+    mustCopy: boolean,
+  ) {
     this.#options = options;
     this.history = history;
     this.#mustCopy = mustCopy;
@@ -41,9 +45,9 @@ export class NodeRows {
     this.#persisted = { index: this.replica.index, at: options.clock.monotonic() };
   }
 
-  static async open(options: ClusterNodeOptions): Promise<NodeRows> {
-    const history = await NodeHistory.open(options.historyFile, options.log.name);
-    return new NodeRows(options, history, (await options.copyPlace.read()) !== undefined);
+  static async open(options: ClusterNodeOptions): Promise<ReplicaDataManager> {
+    const history = await NewestRecordTracker.open(options.historyFile, options.log.name);
+    return new ReplicaDataManager(options, history, (await options.copyPlace.read()) !== undefined);
   }
 
   get mustCopy(): boolean {
@@ -76,9 +80,9 @@ export class NodeRows {
     assert(this.#mustCopy, "Only discarded rows may be overwritten by a copy");
     assert(!this.isChecked, "Rows must not be served while they are copied");
     const { base, memtableBytesMax } = this.#options;
-    const place = await copyVerifiedRows(this.#options, this.history, sources);
+    const copied = await copyVerifiedRows(this.#options, this.history, sources);
     this.replica = openReplica(base, memtableBytesMax);
-    this.#wholeFrom = place.wholeFrom;
+    this.#wholeFrom = copied.wholeFrom;
     this.#mustCopy = false;
   }
 

@@ -1,25 +1,33 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../../test/support/until.ts";
-import { NodeStream } from "./node-stream.ts";
-import type { Frame } from "./node-stream.ts";
+import { InterNodeStream } from "./node-stream.ts";
+import type { InterNodeFrame } from "./node-stream.ts";
 
 /** Connects two stream ends. `arrives` decides which frames are delivered. */
-function pair(arrives: (frame: Frame) => boolean): readonly [NodeStream, NodeStream] {
-  const ends: NodeStream[] = [];
+function pair(
+  arrives: (frame: InterNodeFrame) => boolean,
+): readonly [InterNodeStream, InterNodeStream] {
+  const ends: InterNodeStream[] = [];
   for (const at of [0, 1]) {
-    const send = (frame: Frame): void => {
+    const send = (frame: InterNodeFrame): void => {
       const payload = Buffer.from(frame.payload);
       if (arrives(frame)) setImmediate(() => ends[1 - at]?.receive({ ...frame, payload }));
     };
-    const stream = new NodeStream({ node: "n", ends: {}, isOurs: at === 0, send, onClose() {} });
+    const stream = new InterNodeStream({
+      node: "n",
+      ends: {},
+      isOurs: at === 0,
+      send,
+      onClose() {},
+    });
     stream.on("error", () => {});
     ends.push(stream);
   }
-  return ends as [NodeStream, NodeStream];
+  return ends as [InterNodeStream, InterNodeStream];
 }
 
-test("NodeStream sends no more than the other end reads", async () => {
+test("InterNodeStream sends no more than the other end reads", async () => {
   let bytes = 0;
   const [near, far] = pair(({ kind, payload }) => {
     if (kind === "data") bytes += payload.length;
@@ -36,7 +44,7 @@ test("NodeStream sends no more than the other end reads", async () => {
   assert.deepEqual(Buffer.concat(received), sent);
 });
 
-test("NodeStream breaks at both ends when a frame is missing", async () => {
+test("InterNodeStream breaks at both ends when a frame is missing", async () => {
   let lost = 0;
   const [near, far] = pair(({ kind }) => kind !== "data" || ++lost !== 2);
   far.resume();
@@ -53,7 +61,7 @@ test("NodeStream breaks at both ends when a frame is missing", async () => {
   await closed;
 });
 
-test("NodeStream returns a client together with the requests that were still in flight", async () => {
+test("InterNodeStream returns a client together with the requests that were still in flight", async () => {
   const [near, far] = pair(() => true);
   const unread = Buffer.alloc(3_000_000, "request\n");
   const state = { user: "ann" };

@@ -14,7 +14,7 @@ const WINDOW_BYTES = 1024 * 1024;
 const CREDIT_BYTES = WINDOW_BYTES / 4;
 const FRAME_BYTES = 64 * 1024;
 
-export const frameKinds = [
+export const interNodeFrameKinds = [
   "open",
   "taken",
   "data",
@@ -25,10 +25,10 @@ export const frameKinds = [
   "returnable",
   "return",
 ] as const;
-export type FrameKind = (typeof frameKinds)[number];
+export type InterNodeFrameKind = (typeof interNodeFrameKinds)[number];
 
-export interface Frame {
-  readonly kind: FrameKind;
+export interface InterNodeFrame {
+  readonly kind: InterNodeFrameKind;
   /**
    * The sequence number: how many frames were sent before this one, not counting kinds that may be
    * lost.
@@ -62,17 +62,17 @@ export function serializableEndpoints(ends: ConnectionEndpoints): ConnectionEndp
   return { remoteAddress, remotePort, localAddress, localPort, clientState };
 }
 
-export interface NodeStreamOptions {
+export interface InterNodeStreamOptions {
   /** The node at the other end. */
   readonly node: string;
   readonly ends: ConnectionEndpoints;
   /** Whether this node opened the stream. */
   readonly isOurs: boolean;
-  readonly send: (frame: Frame) => void;
+  readonly send: (frame: InterNodeFrame) => void;
   readonly onClose: () => void;
 }
 
-export class NodeStream extends Duplex implements ConnectionEndpoints {
+export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   readonly node: string;
   readonly isOurs: boolean;
   readonly remoteAddress: string | undefined;
@@ -92,7 +92,7 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   returned: SuspendedClient | undefined;
   /** The data received so far for a client connection that is being handed back. */
   #returning: Buffer[] | undefined;
-  readonly #options: NodeStreamOptions;
+  readonly #options: InterNodeStreamOptions;
   /** The counts of sent and received frames. They detect a lost frame, which breaks the stream. */
   #sent = 0;
   #received = 0;
@@ -112,7 +112,7 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   #isReset = false;
   #hasEnded = false;
 
-  constructor(options: NodeStreamOptions) {
+  constructor(options: InterNodeStreamOptions) {
     super({ allowHalfOpen: true });
     this.#options = options;
     this.node = options.node;
@@ -129,7 +129,7 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   }
 
   /** Handles a frame from the other end. */
-  receive({ kind, place, payload }: Frame & { readonly payload: Buffer }): void {
+  receive({ kind, place, payload }: InterNodeFrame & { readonly payload: Buffer }): void {
     if (this.destroyed) return;
     if (kind !== "reset" && place !== this.#received) {
       this.destroy(connectionLostError(this.node));
@@ -269,7 +269,7 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
     done(error);
   }
 
-  #send(kind: FrameKind, payload: Uint8Array): void {
+  #send(kind: InterNodeFrameKind, payload: Uint8Array): void {
     this.#options.send({ kind, place: this.#sent, payload });
     if (isCounted(kind)) this.#sent++;
   }
@@ -303,7 +303,7 @@ const nothing = Buffer.alloc(0);
  * Returns whether this kind of frame advances the sequence number, so that losing it breaks the
  * stream.
  */
-function isCounted(kind: FrameKind): boolean {
+function isCounted(kind: InterNodeFrameKind): boolean {
   return kind === "data" || kind === "end" || kind === "credit" || kind === "return";
 }
 

@@ -4,17 +4,17 @@ import { seeds } from "../../test/support/torture.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { NodeStream } from "./node-stream.ts";
-import { NodeStreams } from "./node-streams.ts";
+import type { InterNodeStream } from "./node-stream.ts";
+import { InterNodeMultiplexer } from "./node-streams.ts";
 
 /** What one end has sent and received, and whether its stream is closed. */
 class End {
-  readonly stream: NodeStream;
+  readonly stream: InterNodeStream;
   sent = "";
   received = "";
   hasEnded = false;
 
-  constructor(stream: NodeStream) {
+  constructor(stream: InterNodeStream) {
     this.stream = stream;
     stream.on("data", (chunk: Buffer) => {
       this.received += chunk.toString("latin1");
@@ -42,7 +42,7 @@ async function run(seed: number, cuts: number): Promise<void> {
   const network = new SimulatedNetwork(random);
   const accepted = new Map<string, End>();
   const ports = ["a", "b"].map((node) => {
-    return new NodeStreams({
+    return new InterNodeMultiplexer({
       clock,
       random,
       node,
@@ -53,7 +53,7 @@ async function run(seed: number, cuts: number): Promise<void> {
       },
     });
   });
-  const [a] = ports as [NodeStreams, NodeStreams];
+  const [a] = ports as [InterNodeMultiplexer, InterNodeMultiplexer];
   const opened = Array.from({ length: 8 }, (_, at) => {
     // One of the streams goes from a node to itself.
     return new End(a.open(at === 0 ? "a" : "b", { port: String(at), ends: { remotePort: at } }));
@@ -105,7 +105,7 @@ test("a stream that no server accepts is closed", async () => {
   const network = new SimulatedNetwork(random);
   const nodes = ["a", "b"].map((node) => {
     const peers = network.connect(node, clock);
-    return new NodeStreams({ clock, random, node, peers, onStream: () => false });
+    return new InterNodeMultiplexer({ clock, random, node, peers, onStream: () => false });
   });
   const stream = nodes[0]?.open("b", { port: "none", ends: {} });
   await clock.advance(1_000);

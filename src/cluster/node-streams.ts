@@ -22,8 +22,8 @@
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
-import { frameKinds, NodeStream, serializableEndpoints } from "./node-stream.ts";
-import type { ConnectionEndpoints, Frame, NodeStreamOptions } from "./node-stream.ts";
+import { interNodeFrameKinds, InterNodeStream, serializableEndpoints } from "./node-stream.ts";
+import type { ConnectionEndpoints, InterNodeFrame, InterNodeStreamOptions } from "./node-stream.ts";
 import type { PeerMessaging } from "./peers.ts";
 
 const ID_BYTES = 12;
@@ -37,34 +37,34 @@ const SILENT_MS = 3 * ALIVE_MS;
 const FINISH_MS = 5_000;
 
 /** The parameters for opening a stream. */
-export interface StreamRequest {
+export interface OpenStreamRequest {
   /** The name of the port on the other node, such as "http". */
   readonly port: string;
   readonly ends: ConnectionEndpoints;
 }
 
-export interface NodeStreamsOptions {
+export interface InterNodeMultiplexerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly peers: Pick<PeerMessaging, "send" | "onMessage">;
   readonly node: string;
   /** Called with each stream that another node opens. It returns false to reject the stream. */
-  readonly onStream: (port: string, stream: NodeStream) => boolean;
+  readonly onStream: (port: string, stream: InterNodeStream) => boolean;
 }
 
-type StreamFacts = Pick<NodeStreamOptions, "node" | "ends" | "isOurs">;
+type StreamFacts = Pick<InterNodeStreamOptions, "node" | "ends" | "isOurs">;
 
 interface OpenStream {
-  readonly stream: NodeStream;
+  readonly stream: InterNodeStream;
   heardAt: number;
 }
 
-export class NodeStreams {
-  readonly #options: NodeStreamsOptions;
+export class InterNodeMultiplexer {
+  readonly #options: InterNodeMultiplexerOptions;
   readonly #open = new Map<string, OpenStream>();
   #timer: Timer | undefined;
 
-  constructor(options: NodeStreamsOptions) {
+  constructor(options: InterNodeMultiplexerOptions) {
     this.#options = options;
     options.peers.onMessage((message) => this.#receive(message));
   }
@@ -77,7 +77,7 @@ export class NodeStreams {
    * Opens a stream to a node. It is writable at once, and breaks later if the node does not
    * respond.
    */
-  open(node: string, { port, ends }: StreamRequest): NodeStream {
+  open(node: string, { port, ends }: OpenStreamRequest): InterNodeStream {
     const id = Buffer.from(this.#options.random.bytes(ID_BYTES)).toString("latin1");
     const stream = this.#add(id, { node, ends, isOurs: true });
     const payload = JSON.stringify({
@@ -90,7 +90,7 @@ export class NodeStreams {
   }
 
   /** Destroys the streams that match, such as all streams to a former leader. */
-  destroyMatching(isMeant: (stream: NodeStream) => boolean): void {
+  destroyMatching(isMeant: (stream: InterNodeStream) => boolean): void {
     for (const { stream } of this.#open.values()) if (isMeant(stream)) stream.destroy();
   }
 
@@ -106,9 +106,9 @@ export class NodeStreams {
       return closed;
     });
     const giveUp = (): void => this.destroyMatching(({ isOurs }) => isOurs);
-    const patience = this.#options.clock.after(FINISH_MS, giveUp);
+    const finishTimer = this.#options.clock.after(FINISH_MS, giveUp);
     await Promise.all(finishing);
-    patience.cancel();
+    finishTimer.cancel();
   }
 
   close(): void {
@@ -116,10 +116,10 @@ export class NodeStreams {
     this.#timer?.cancel();
   }
 
-  #add(id: string, about: StreamFacts): NodeStream {
+  #add(id: string, about: StreamFacts): InterNodeStream {
     const { node, isOurs } = about;
     const key = keyOf(isOurs, id);
-    const stream = new NodeStream({
+    const stream = new InterNodeStream({
       ...about,
       send: (frame) => this.#send(node, keyOf(!isOurs, id), frame),
       onClose: () => this.#open.delete(key),
@@ -132,7 +132,7 @@ export class NodeStreams {
   }
 
   #receive(message: Buffer): void {
-    const kind = frameKinds[message[0] ?? frameKinds.length];
+    const kind = interNodeFrameKinds[message[0] ?? interNodeFrameKinds.length];
     if (kind === undefined || message.length < HEADER_BYTES) return;
     const key = message.toString("latin1", 1, SEQUENCE_AT);
     const payload = message.subarray(HEADER_BYTES);
@@ -163,10 +163,10 @@ export class NodeStreams {
     this.#timer = this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());
   }
 
-  #send(node: string, key: string, { kind, place, payload }: Frame): void {
+  #send(node: string, key: string, { kind, place, payload }: InterNodeFrame): void {
     // Copy the payload, because the caller may reuse it while the message is in flight.
     const message = Buffer.allocUnsafe(HEADER_BYTES + payload.length);
-    message[0] = frameKinds.indexOf(kind);
+    message[0] = interNodeFrameKinds.indexOf(kind);
     message.write(key, 1, "latin1");
     message.writeUInt32LE(place, SEQUENCE_AT);
     message.set(payload, HEADER_BYTES);
@@ -179,7 +179,7 @@ function keyOf(isOurs: boolean, id: string): string {
   return `${isOurs ? "\0" : "\u0001"}${id}`;
 }
 
-function requestOf(payload: Buffer): (StreamRequest & { readonly node: string }) | undefined {
+function requestOf(payload: Buffer): (OpenStreamRequest & { readonly node: string }) | undefined {
   try {
     const { node, port, ends } = JSON.parse(payload.toString()) as Record<string, unknown>;
     if (typeof node !== "string" || typeof port !== "string") return undefined;

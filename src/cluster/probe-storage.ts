@@ -20,7 +20,7 @@ const BYTES_MIN = 1024 * 1024;
 /** The search ends when its bounds differ by no more than this factor. */
 const PRECISION = 1.1;
 
-export interface StorageProbe {
+export interface BrokerStorageProbeOptions {
   readonly streams: Pick<StreamAPI, "add" | "delete">;
   /** The name of the stream that the probe requests. */
   readonly name: string;
@@ -32,8 +32,8 @@ export interface StorageProbe {
  * does not work, because there are five or more servers, or because a permission or an account
  * limit rejects the request first. Rejects if the servers do not respond.
  */
-export async function probeFreeBytes(
-  probe: StorageProbe,
+export async function probeBrokerFreeBytes(
+  probe: BrokerStorageProbeOptions,
   enoughBytes: number,
 ): Promise<number | undefined> {
   // Probe the smallest size first, in case the stream is actually created.
@@ -51,7 +51,7 @@ export async function probeFreeBytes(
   return low;
 }
 
-async function fits(probe: StorageProbe, bytes: number): Promise<boolean | undefined> {
+async function fits(probe: BrokerStorageProbeOptions, bytes: number): Promise<boolean | undefined> {
   const { streams, name, subject } = probe;
   try {
     await streams.add({ name, subjects: [subject], num_replicas: REPLICAS, max_bytes: bytes });

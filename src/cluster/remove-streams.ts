@@ -14,17 +14,19 @@ const REQUEST_MS = 30_000;
  * Removes the streams of all shards that have ever had a message, and returns their names. With
  * `isDryRun` it only lists them. Throws UNAVAILABLE if a request fails.
  */
-export async function removeStreams(
-  place: NodeConnectionOptions,
+export async function removeClusterNatsStreams(
+  connectionOptions: NodeConnectionOptions,
   isDryRun: boolean,
 ): Promise<string[]> {
-  const connection = await connectNats(place.servers, place);
+  const connection = await connectNats(connectionOptions.servers, connectionOptions);
   try {
     // `checkAPI` would require a permission that nodes do not otherwise need.
     const options = { timeout: REQUEST_MS, checkAPI: false };
     const { streams } = await jetstreamManager(connection, options);
     const names = Array.from({ length: SHARDS_MAX }, (_, shard) => {
-      return ["", "-lease", "-parts"].map((suffix) => streamNameOf(`${shard}${suffix}`, place));
+      return ["", "-lease", "-parts"].map((suffix) =>
+        streamNameOf(`${shard}${suffix}`, connectionOptions),
+      );
     });
     const used: string[] = [];
     for (const name of names.flat()) if (await isUsed(streams, name)) used.push(name);

@@ -27,7 +27,7 @@ const RANGE_EVERY_MS = 5_000;
 const POLL_MS = 2;
 
 /** A node's durable rows. The view is valid only in the current tick of the event loop. */
-export interface DurableRows {
+export interface DurableReadView {
   readonly index: number;
   readonly view: ReadView;
 }
@@ -41,25 +41,25 @@ export interface RangeComparison {
   readonly differing: readonly string[];
 }
 
-export interface ReplicaCheckDependencies {
+export interface ReplicaCheckerDependencies {
   readonly name: string;
   readonly clock: Clock;
   readonly peers: PeerMessaging;
   readonly members: Pick<ClusterMembers, "live">;
   readonly timeoutMs: number;
   /** Returns the leader's rows, or undefined if this node is not the leader. */
-  readonly rows: () => DurableRows | undefined;
+  readonly rows: () => DurableReadView | undefined;
   /**
    * Returns the follower's rows, or undefined unless this node is a follower with complete rows.
    */
-  readonly followed: () => DurableRows | undefined;
+  readonly followed: () => DurableReadView | undefined;
   readonly leader: () => string | undefined;
   readonly onError?: ((error: CronosError) => void) | undefined;
 }
 
-export class ReplicaCheck {
+export class ReplicaConsistencyChecker {
   readonly gate: FollowerApplyPauser;
-  readonly #parts: ReplicaCheckDependencies;
+  readonly #parts: ReplicaCheckerDependencies;
   #differing = new Set<string>();
   /**
    * The state of the background pass: its next key, and the nodes that have matched in all ranges
@@ -69,7 +69,7 @@ export class ReplicaCheck {
   #rangeAt: number;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: ReplicaCheckDependencies) {
+  constructor(parts: ReplicaCheckerDependencies) {
     this.#parts = parts;
     // A follower is paused for up to two timeouts: one for pausing all followers, and one for the
     // hashes.
@@ -107,16 +107,20 @@ export class ReplicaCheck {
     const leader = this.#parts.leader();
     if (leader === undefined) throw new CronosError("UNAVAILABLE", "There is currently no leader");
     if (leader === name) return this.#queueComparison(start);
-    const answer = answerIn(await sendNodeRequest(peers, leader, { kind: "compare", start }));
+    const answer = stripResponsePrefix(
+      await sendNodeRequest(peers, leader, { kind: "compare", start }),
+    );
     if (answer !== undefined) return JSON.parse(answer) as RangeComparison;
     throw new CronosError("UNAVAILABLE", `Node ${leader} runs a version that cannot compare rows`);
   }
 
   /** Handles a request from another node. Returns undefined if it is not part of a comparison. */
   answer(request: NodeRequest): Promise<string> | undefined {
-    if (request.kind === "hold") return marked(async () => this.#hold());
+    if (request.kind === "hold") return withResponsePrefix(async () => this.#hold());
     if (request.kind === "compare") {
-      return marked(async () => JSON.stringify(await this.#queueComparison(request.start)));
+      return withResponsePrefix(async () =>
+        JSON.stringify(await this.#queueComparison(request.start)),
+      );
     }
     if (request.kind !== "hash") return undefined;
     const hash = (): string => {
@@ -126,7 +130,7 @@ export class ReplicaCheck {
       assert(index === request.index, "The gate must hold the follower at the compared record");
       return hashRange(view, request.start).hash;
     };
-    return marked(() => this.gate.readAt(request.index, hash));
+    return withResponsePrefix(() => this.gate.readAt(request.index, hash));
   }
 
   #hold(): number {
@@ -177,7 +181,7 @@ export class ReplicaCheck {
     return { rows, next, equal: hashes.size > 1 ? equal : [], differing };
   }
 
-  #rows(): DurableRows {
+  #rows(): DurableReadView {
     const rows = this.#parts.rows();
     if (rows === undefined) throw new CronosError("UNAVAILABLE", "This node is not the leader");
     return rows;
@@ -186,12 +190,12 @@ export class ReplicaCheck {
   /** Sends a request to the nodes, and returns the responses that arrive in time. */
   async #askAll(nodes: readonly string[], request: NodeRequest): Promise<Map<string, string>> {
     const { clock, peers, timeoutMs } = this.#parts;
-    const asked = nodes.map(async (node) => {
+    const requests = nodes.map(async (node) => {
       const asking = awaitWithTimeout(clock, timeoutMs, sendNodeRequest(peers, node, request));
-      const answer = answerIn(await asking.catch(() => undefined));
+      const answer = stripResponsePrefix(await asking.catch(() => undefined));
       return answer === undefined ? [] : [[node, answer] as const];
     });
-    return new Map((await Promise.all(asked)).flat());
+    return new Map((await Promise.all(requests)).flat());
   }
 
   #report(node: string, found: { index: number; start: Key; equal: readonly string[] }): void {
@@ -209,11 +213,11 @@ export class ReplicaCheck {
  * Prefixes a response with "=" to distinguish it from older software versions, which answer every
  * request with their node name.
  */
-async function marked(answer: () => Promise<string | number>): Promise<string> {
+async function withResponsePrefix(answer: () => Promise<string | number>): Promise<string> {
   return `=${await answer()}`;
 }
 
-function answerIn(text: string | undefined): string | undefined {
+function stripResponsePrefix(text: string | undefined): string | undefined {
   return text?.startsWith("=") === true ? text.slice(1) : undefined;
 }
 

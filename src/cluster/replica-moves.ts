@@ -31,28 +31,28 @@ export interface ReplicaPlacementGoals {
  */
 export function planReplicaAssignment(
   running: readonly ShardReplica[],
-  wishes: ReplicaPlacementGoals,
+  goals: ReplicaPlacementGoals,
 ): NodesByShard {
-  return new Step(running, wishes).run();
+  return new ReplicaMovePlanner(running, goals).run();
 }
 
-class Step {
+class ReplicaMovePlanner {
   readonly #running: readonly ShardReplica[];
-  readonly #wishes: ReplicaPlacementGoals;
+  readonly #goals: ReplicaPlacementGoals;
   /** The process of the meta shard on each running node. */
   readonly #nodes: ReadonlyMap<string, ShardReplica>;
   readonly #holders: string[][];
   readonly #loads = new Map<string, number>();
 
-  constructor(running: readonly ShardReplica[], wishes: ReplicaPlacementGoals) {
+  constructor(running: readonly ShardReplica[], goals: ReplicaPlacementGoals) {
     this.#running = running;
-    this.#wishes = wishes;
+    this.#goals = goals;
     this.#nodes = new Map(this.#replicasOf(META_SHARD).map((each) => [each.node, each]));
-    this.#holders = shardNumbers(wishes.count).map(() => []);
+    this.#holders = shardNumbers(goals.count).map(() => []);
   }
 
   run(): NodesByShard {
-    const { count, holders, replicas } = this.#wishes;
+    const { count, holders, replicas } = this.#goals;
     const shards = shardNumbers(count).slice(1);
     for (const shard of shards) {
       const known = holders[shard] ?? [];
@@ -62,7 +62,7 @@ class Step {
     const copyable = shards.filter((shard) => this.#canBeCopied(shard));
     if (!this.#isAfterFailover) for (const shard of shards) this.#shrink(shard);
     for (const shard of copyable) this.#repair(shard);
-    if (this.#wishes.isHandingOver === true) return this.#holders;
+    if (this.#goals.isHandingOver === true) return this.#holders;
     const isMoving = copyable.some((shard) => this.#of(shard).length > replicas);
     if (isMoving || copyable.some((shard) => this.#moveOnRequest(shard))) return this.#holders;
     // Rebalance only while all holders run. A stopped node's zone is unknown, and its replicas may
@@ -85,11 +85,11 @@ class Step {
    * An empty replica must not stand in for data that is only on nodes that are down.
    */
   #canBeCopied(shard: number): boolean {
-    return shard >= this.#wishes.stored || findShardLeader(this.#running, shard) !== undefined;
+    return shard >= this.#goals.stored || findShardLeader(this.#running, shard) !== undefined;
   }
 
   #shrink(shard: number): void {
-    const { replicas } = this.#wishes;
+    const { replicas } = this.#goals;
     if (this.#of(shard).length <= replicas) return;
     const worst = this.#worst(shard, this.#of(shard));
     const others = this.#of(shard).filter((node) => node !== worst);
@@ -101,7 +101,7 @@ class Step {
   #repair(shard: number): void {
     const lacking = (): boolean => {
       const left = this.#of(shard).filter((node) => !this.#isLost(shard, node));
-      return left.length < this.#wishes.replicas;
+      return left.length < this.#goals.replicas;
     };
     while (lacking()) {
       const [best] = this.#candidates(shard);
@@ -115,7 +115,7 @@ class Step {
    * node. Returns whether it started one.
    */
   #moveOnRequest(shard: number): boolean {
-    const isDraining = this.#of(shard).some((node) => this.#wishes.drained.includes(node));
+    const isDraining = this.#of(shard).some((node) => this.#goals.drained.includes(node));
     const pin = this.#pinOf(shard);
     if (!isDraining && pin === undefined) return false;
     const able = this.#candidates(shard);
@@ -140,7 +140,7 @@ class Step {
 
   /** The nodes that can take a replica, the most suitable first. */
   #candidates(shard: number): string[] {
-    const { drained } = this.#wishes;
+    const { drained } = this.#goals;
     const holders = this.#of(shard);
     const staying = holders.filter((node) => !this.#isLost(shard, node) && !drained.includes(node));
     const hasRows = new Set(this.#replicasOf(shard).map(({ node }) => node));
@@ -160,7 +160,7 @@ class Step {
       this.#isLost(shard, node),
       !this.#nodes.has(node),
       this.#nodes.get(node)?.isFull === true && !this.#isCurrent(shard, node),
-      this.#wishes.drained.includes(node),
+      this.#goals.drained.includes(node),
       node !== this.#pinOf(shard),
       this.#inZoneOf(node, nodes),
       this.#load(node),
@@ -172,7 +172,7 @@ class Step {
    * Returns whether a replica must be replaced. Draining a node that is down skips the usual delay.
    */
   #isLost(shard: number, node: string): boolean {
-    const { drained, isLost } = this.#wishes;
+    const { drained, isLost } = this.#goals;
     return isLost(shard, node) || (drained.includes(node) && !this.#nodes.has(node));
   }
 
@@ -195,7 +195,7 @@ class Step {
   }
 
   #pinOf(shard: number): string | undefined {
-    return this.#wishes.pinned.find(([each]) => each === shard)?.[1];
+    return this.#goals.pinned.find(([each]) => each === shard)?.[1];
   }
 
   #of(shard: number): readonly string[] {

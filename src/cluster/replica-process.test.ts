@@ -7,15 +7,15 @@ import { logIndex } from "../base/ids.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { LogRetentionHandle, StoreFileChunks } from "./log-retention.ts";
-import { ReplicaProcess } from "./replica-process.ts";
-import type { ReplicaProcessDependencies } from "./replica-process.ts";
+import { ReplicaPeerEndpoint } from "./replica-process.ts";
+import type { ReplicaPeerEndpointDependencies } from "./replica-process.ts";
 
 function twoShards() {
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
   const network = new SimulatedNetwork(random);
   const held = new Set<object>();
-  const node: ReplicaProcessDependencies["node"] = {
+  const node: ReplicaPeerEndpointDependencies["node"] = {
     role: "following",
     epoch: 1,
     index: logIndex(9),
@@ -34,10 +34,10 @@ function twoShards() {
   const start = (
     shard: number,
     name = "a",
-    more: Partial<ReplicaProcessDependencies> = {},
-  ): ReplicaProcess => {
+    more: Partial<ReplicaPeerEndpointDependencies> = {},
+  ): ReplicaPeerEndpoint => {
     const peers = network.connect(`${shard}-${name}`, clock);
-    return new ReplicaProcess({ shard, name, node, peers, clock, random, ...more });
+    return new ReplicaPeerEndpoint({ shard, name, node, peers, clock, random, ...more });
   };
   const soon = async <T>(work: Promise<T>): Promise<T> => {
     await Promise.allSettled([work, clock.advance(500)]);
@@ -46,7 +46,7 @@ function twoShards() {
   return { clock, network, held, soon, node, start, meta: start(0), other: start(1) };
 }
 
-test("ReplicaProcess holds a log until it is released, or the requester disappears", async () => {
+test("ReplicaPeerEndpoint holds a log until it is released, or the requester disappears", async () => {
   const { clock, network, held, soon, meta } = twoShards();
   const log = await soon(meta.holdLog(1, 4));
   await clock.advance(100_000);
@@ -60,7 +60,7 @@ test("ReplicaProcess holds a log until it is released, or the requester disappea
   assert.equal(held.size, 0);
 });
 
-test("ReplicaProcess forwards errors, and leaves the roster when its node stops", async () => {
+test("ReplicaPeerEndpoint forwards errors, and leaves the roster when its node stops", async () => {
   const { clock, soon, meta, other } = twoShards();
   await clock.advance(500);
   const [, replica] = meta.roster.replicas;
@@ -71,7 +71,7 @@ test("ReplicaProcess forwards errors, and leaves the roster when its node stops"
   assert.equal(meta.roster.replicas.length, 1);
 });
 
-test("ReplicaProcess sends its store to another node, and never the beginning twice", async () => {
+test("ReplicaPeerEndpoint sends its store to another node, and never the beginning twice", async () => {
   const { clock, network, soon, start, meta } = twoShards();
   const pieces = [
     { kind: "file", path: "store/base.mdb" },
@@ -98,7 +98,7 @@ test("ReplicaProcess sends its store to another node, and never the beginning tw
 });
 
 for (const obstacle of ["lag", "copy", "unchecked rows", "backup"] as const) {
-  test(`ReplicaProcess is surplus only after this obstacle is gone: ${obstacle}`, async () => {
+  test(`ReplicaPeerEndpoint is surplus only after this obstacle is gone: ${obstacle}`, async () => {
     const { clock, soon, node, start } = twoShards();
     const leading = { ...node, role: "leading", holdsLease: true } as const;
     const meta = start(0, "b", { node: leading });

@@ -21,13 +21,13 @@ import type { ReplicaAssignment } from "./assignment.ts";
 import type { ClusterNode } from "./cluster-node.ts";
 import { roleHasNoServableData } from "./cluster-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import { LeaderNetwork } from "./leader-network.ts";
-import type { LinksDependencies } from "./links.ts";
+import { ShardLeaderNetwork } from "./leader-network.ts";
+import type { ShardLinkManagerDependencies } from "./links.ts";
 import type { AppliedIndexRange, LogRetentionHandle, StoreFileChunks } from "./log-retention.ts";
 import type { PeerMessaging } from "./peers.ts";
-import type { RangeComparison, ReplicaCheck } from "./replica-check.ts";
-import { ReplicaProgress } from "./replica-progress.ts";
-import { findShardLeader, peerName, ReplicaRoster } from "./roster.ts";
+import type { RangeComparison, ReplicaConsistencyChecker } from "./replica-check.ts";
+import { ReplicaLagTracker } from "./replica-progress.ts";
+import { findShardLeader, replicaPeerName, ReplicaRoster } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
 import { META_SHARD } from "./slot-map.ts";
 
@@ -41,7 +41,7 @@ type ReplicaRequest =
   | { readonly kind: "read"; readonly id: string; readonly piece: number }
   | { readonly kind: "release"; readonly id: string };
 
-type Held = Pick<LogRetentionHandle, "wholeFrom" | "newest">;
+type RetainedLogRange = Pick<LogRetentionHandle, "wholeFrom" | "newest">;
 type Peer = Pick<ShardReplica, "shard" | "node">;
 
 interface Hold {
@@ -55,19 +55,19 @@ interface ReplicaResponse {
   readonly path?: string;
   readonly bytes?: Uint8Array;
   readonly applied?: AppliedIndexRange;
-  readonly held?: Held;
+  readonly held?: RetainedLogRange;
   readonly compared?: RangeComparison;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
 }
 
-export interface ReplicaProcessDependencies {
+export interface ReplicaPeerEndpointDependencies {
   readonly shard: number;
   readonly name: string;
   readonly node: Pick<
     ClusterNode,
     | ("role" | "epoch" | "index" | "holdsLease" | "storage" | "olderNode")
     | ("transfer" | "holdLog" | "keepLogFor")
-  > & { readonly check: Pick<ReplicaCheck, "differing" | "compare"> };
+  > & { readonly check: Pick<ReplicaConsistencyChecker, "differing" | "compare"> };
   /** The messaging with the processes of all shards. */
   readonly peers: PeerMessaging;
   readonly clock: Clock;
@@ -82,25 +82,25 @@ export interface ReplicaProcessDependencies {
   readonly onSurplus?: (() => void) | undefined;
 }
 
-export class ReplicaProcess {
+export class ReplicaPeerEndpoint {
   readonly roster: ReplicaRoster;
-  readonly network: LeaderNetwork;
-  readonly #parts: ReplicaProcessDependencies;
+  readonly network: ShardLeaderNetwork;
+  readonly #parts: ReplicaPeerEndpointDependencies;
   readonly #holds = new Map<string, Hold>();
-  readonly #progress: ReplicaProgress;
+  readonly #progress: ReplicaLagTracker;
   /** The newest replica assignment that a leader of the meta shard has announced. */
   #announced: Pick<ShardReplica, "epoch" | "index" | "assignment"> = { epoch: 0, index: 0 };
   #isStopping = false;
 
-  constructor(parts: ReplicaProcessDependencies) {
+  constructor(parts: ReplicaPeerEndpointDependencies) {
     const { node, peers, clock } = parts;
     const own = (): ShardReplica => this.#localState();
     this.#parts = parts;
-    this.#progress = new ReplicaProgress(clock, () => node.index);
+    this.#progress = new ReplicaLagTracker(clock, () => node.index);
     this.roster = new ReplicaRoster(peers, clock, own);
     this.roster.onHeartbeat((replica) => this.#onHeartbeat(replica));
     const holdsLease = (): boolean => node.holdsLease;
-    this.network = new LeaderNetwork({ ...parts, roster: this.roster, own, holdsLease });
+    this.network = new ShardLeaderNetwork({ ...parts, roster: this.roster, own, holdsLease });
     peers.onRequest(async (question) => {
       const { bytes, ...answer } = await this.#answer(question).catch(
         (error: unknown): ReplicaResponse => {
@@ -114,7 +114,7 @@ export class ReplicaProcess {
   }
 
   /** The dependencies that this shard's Links need while this process is the leader. */
-  get linkParts(): Pick<LinksDependencies, "network" | "addressOf" | "olderNode"> {
+  get linkParts(): Pick<ShardLinkManagerDependencies, "network" | "addressOf" | "olderNode"> {
     const olderNode = (): string | undefined => this.#parts.node.olderNode;
     return { network: this.network, addressOf: String, olderNode };
   }
@@ -197,7 +197,7 @@ export class ReplicaProcess {
     return { ...held, release, readStore };
   }
 
-  /** Calls ReplicaCheck.compare() in a process of the given shard. */
+  /** Calls ReplicaConsistencyChecker.compare() in a process of the given shard. */
   async compare(shard: number, start: string): Promise<RangeComparison> {
     const node = this.sourceOf(shard);
     const answer = await this.#ask({ shard, node }, { kind: "compare", start });
@@ -308,7 +308,7 @@ export class ReplicaProcess {
 
   async #ask(whom: Peer, question: ReplicaRequest): Promise<ReplicaResponse> {
     const bytes = await this.#parts.peers.request(
-      peerName(whom),
+      replicaPeerName(whom),
       Buffer.from(JSON.stringify(question)),
     );
     const end = bytes.indexOf("\n");

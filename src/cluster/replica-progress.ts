@@ -7,7 +7,7 @@ import type { Clock } from "../ports/clock.ts";
 
 const LAG_MS_MAX = 3_000;
 
-export class ReplicaProgress {
+export class ReplicaLagTracker {
   readonly #clock: Clock;
   readonly #index: () => number;
   /**

@@ -39,7 +39,7 @@ export interface ShardReplica {
 }
 
 /** Returns the name under which a replica's process receives messages. */
-export function peerName({ shard, node }: Pick<ShardReplica, "shard" | "node">): string {
+export function replicaPeerName({ shard, node }: Pick<ShardReplica, "shard" | "node">): string {
   return `${shard}-${node}`;
 }
 
@@ -55,7 +55,7 @@ export class ReplicaRoster {
     this.#peers = peers;
     this.#clock = clock;
     this.#own = own;
-    peers.onBroadcast((news) => this.#receive(news));
+    peers.onBroadcast((heartbeat) => this.#receive(heartbeat));
     this.sendHeartbeat();
   }
 
@@ -91,10 +91,10 @@ export class ReplicaRoster {
     this.#timer?.cancel();
   }
 
-  #receive(news: Buffer): void {
-    const replica = replicaOf(news);
-    if (replica === undefined || peerName(replica) === peerName(this.#own())) return;
-    this.#others.set(peerName(replica), { replica, at: this.#clock.monotonic() });
+  #receive(heartbeat: Buffer): void {
+    const replica = replicaOf(heartbeat);
+    if (replica === undefined || replicaPeerName(replica) === replicaPeerName(this.#own())) return;
+    this.#others.set(replicaPeerName(replica), { replica, at: this.#clock.monotonic() });
     for (const listener of this.#listeners) listener(replica);
   }
 }
@@ -132,9 +132,9 @@ export function findShardMissingOnNode(
 }
 
 /** Decodes a heartbeat. Returns undefined if it is malformed. */
-function replicaOf(news: Buffer): ShardReplica | undefined {
+function replicaOf(heartbeat: Buffer): ShardReplica | undefined {
   try {
-    const replica = JSON.parse(news.toString()) as ShardReplica;
+    const replica = JSON.parse(heartbeat.toString()) as ShardReplica;
     const { shard, epoch, index, node } = replica;
     const isWhole = [shard, epoch, index].every(Number.isSafeInteger) && typeof node === "string";
     return isWhole ? replica : undefined;

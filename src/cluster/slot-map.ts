@@ -147,13 +147,13 @@ export class SlotMap {
   }
 }
 
-function rangesOf(placeOf: (slot: number) => readonly [number, number?]): SlotRange[] {
+function rangesOf(ownershipOf: (slot: number) => readonly [number, number?]): SlotRange[] {
   const ranges: [number, number, number, number?][] = [];
   for (let slot = 0; slot < HASH_SLOT_COUNT; slot++) {
-    const place = placeOf(slot);
+    const ownership = ownershipOf(slot);
     const last = ranges.at(-1);
-    if (last !== undefined && last[2] === place[0] && last[3] === place[1]) last[1] = slot;
-    else ranges.push([slot, slot, ...place]);
+    if (last !== undefined && last[2] === ownership[0] && last[3] === ownership[1]) last[1] = slot;
+    else ranges.push([slot, slot, ...ownership]);
   }
   return ranges;
 }

@@ -10,7 +10,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import { LeaderLease } from "./leader-lease.ts";
 import type { LeaseRenewal, BackgroundLeaseRenewer } from "./lease-claim.ts";
-import { STALL_RENEWAL_MS_MAX, StallWatchdog } from "./stall-watchdog.ts";
+import { STALLED_LEASE_RENEWAL_MS_MAX, StallWatchdog } from "./stall-watchdog.ts";
 
 /** A node whose two threads can be paused separately. It takes the lease whenever it can. */
 class Node {
@@ -81,7 +81,7 @@ test("a leader whose event loop is blocked holds the lease when it continues", a
   const [a] = await world.start();
   assert.equal(a.told, 0);
   a.main.pause();
-  await world.time.advance(STALL_RENEWAL_MS_MAX - 1_000);
+  await world.time.advance(STALLED_LEASE_RENEWAL_MS_MAX - 1_000);
   assert.equal(a.lease.isHeld, true);
   assert.ok(a.told > 60);
   a.main.resume();
@@ -90,7 +90,7 @@ test("a leader whose event loop is blocked holds the lease when it continues", a
 });
 
 const stalls: [string, number, (node: Node) => void][] = [
-  ["loops for ever", STALL_RENEWAL_MS_MAX + 3_000, () => {}],
+  ["loops for ever", STALLED_LEASE_RENEWAL_MS_MAX + 3_000, () => {}],
   ["waits without using the processor", 3_000, (node) => (node.isBusy = false)],
   ["is frozen", 3_000, (node) => node.thread.pause()],
   ["has ended its lease", 3_000, (node) => node.lease.end()],

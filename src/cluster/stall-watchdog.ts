@@ -21,7 +21,7 @@ import type { LeaseRenewal } from "./lease-claim.ts";
  */
 const BLOCKED_MS = 700;
 const RENEW_MS = 400;
-export const STALL_RENEWAL_MS_MAX = 30_000;
+export const STALLED_LEASE_RENEWAL_MS_MAX = 30_000;
 /**
  * Below this processor usage, the process counts as hung rather than busy, and the lease is not
  * renewed.
@@ -76,7 +76,7 @@ export class StallWatchdog {
     let connection: LeaseRenewerConnection | undefined;
     let last = beat;
     try {
-      while (this.#beat === beat && clock.monotonic() - beat.at < STALL_RENEWAL_MS_MAX) {
+      while (this.#beat === beat && clock.monotonic() - beat.at < STALLED_LEASE_RENEWAL_MS_MAX) {
         const now = { ...beat, at: clock.monotonic(), processorMs: processorMs() };
         if (now.processorMs - last.processorMs >= BUSY_SHARE_MIN * (now.at - last.at)) {
           connection ??= await connect();

@@ -13,7 +13,7 @@ export interface StateFile<T> {
 }
 
 /** Returns the state file `name` in `directory`. The directory must exist. */
-export function stateFile<T>(disk: Disk, directory: string, name: string): StateFile<T> {
+export function createStateFile<T>(disk: Disk, directory: string, name: string): StateFile<T> {
   const path = `${directory}/${name}`;
   return {
     read: async () => {

@@ -4,12 +4,12 @@
  */
 import { CronosError } from "../base/errors.ts";
 import type { Disk } from "../ports/disk.ts";
-import { nodeFile } from "./node-file.ts";
+import { nodeStateFile } from "./node-file.ts";
 import type { ShutdownPosition } from "./node-file.ts";
 
 /** Throws INVALID_ARGUMENT if the node that owns `dataDir` is running or was killed. */
 export async function readShutdownPosition(disk: Disk, dataDir: string): Promise<ShutdownPosition> {
-  const state = await nodeFile(disk, dataDir).read();
+  const state = await nodeStateFile(disk, dataDir).read();
   if (state?.stopped === undefined) throw notStoppedError(dataDir);
   return state.stopped;
 }

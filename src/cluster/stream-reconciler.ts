@@ -33,10 +33,10 @@ export interface StreamReconcilerDependencies {
 /** Checks and repairs the streams periodically, until `isClosed` returns true. */
 export async function reconcileStreams(parts: StreamReconcilerDependencies): Promise<void> {
   const { clock, replaceAfterMs, isClosed } = parts;
-  const lookMs = Math.min(replaceAfterMs / 4, CHECK_INTERVAL_MS_MAX);
+  const checkIntervalMs = Math.min(replaceAfterMs / 4, CHECK_INTERVAL_MS_MAX);
   /** The monotonic time since which each server has been down, by server name. */
   const downSince = new Map<string, number>();
-  for (; !isClosed(); await sleep(clock, lookMs)) {
+  for (; !isClosed(); await sleep(clock, checkIntervalMs)) {
     const replicas = parts.replicas();
     const facts = replicas === undefined ? undefined : await parts.report().catch(() => undefined);
     if (replicas === undefined || facts === undefined) continue;

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { majorityView, hasQuorum } from "./stream-views.ts";
-import type { StreamView } from "./stream-views.ts";
+import { findMajorityStreamState, hasQuorum } from "./stream-views.ts";
+import type { ReportedStreamState } from "./stream-views.ts";
 
-function ledBy(server: string): StreamView {
+function ledBy(server: string): ReportedStreamState {
   if (server === "-") return undefined;
   return { stream: "log", wanted: 3, copies: [{ server, state: "current" }] };
 }
 
-test("majorityView() ignores a server that the others contradict", () => {
+test("findMajorityStreamState() ignores a server that the others contradict", () => {
   const cases = { aaa: "a", abb: "b", "-bb": "b", "a--": "-", "---": "-", ab: "-", a: "a" };
   for (const [leaders, expected] of Object.entries(cases)) {
-    assert.deepEqual(majorityView(Array.from(leaders, ledBy)), ledBy(expected), leaders);
+    assert.deepEqual(findMajorityStreamState(Array.from(leaders, ledBy)), ledBy(expected), leaders);
   }
 });
 

@@ -21,14 +21,14 @@ const SILENT_NS = 2_500_000_000;
 const LAG_MAX = 8;
 
 /** One server's view of a stream, or undefined if it does not respond or knows no stream leader. */
-export type StreamView = StreamReplicationStatus | undefined;
+export type ReportedStreamState = StreamReplicationStatus | undefined;
 
 /** Returns the stream's state according to the server of this connection. */
-export async function readStreamView(
+export async function readReportedStreamState(
   connection: NatsConnection,
   stream: string,
   timeout: number,
-): Promise<StreamView> {
+): Promise<ReportedStreamState> {
   const manager = await jetstreamManager(connection, { timeout, checkAPI: false });
   const info = await manager.streams.info(stream).catch(isStreamMissing);
   if (info === true) return { stream, wanted: 0, isMissing: true, copies: [] };
@@ -74,12 +74,14 @@ function isActive({ active }: PeerInfo): boolean {
  * Returns a view whose stream leader is confirmed by more than half of the servers, if there is
  * one.
  */
-export function majorityView(views: readonly StreamView[]): StreamView {
+export function findMajorityStreamState(
+  views: readonly ReportedStreamState[],
+): ReportedStreamState {
   return views.find((view) => {
     return views.filter((other) => haveSameLeader(view, other)).length > views.length / 2;
   });
 }
 
-export function haveSameLeader(a: StreamView, b: StreamView): boolean {
+export function haveSameLeader(a: ReportedStreamState, b: ReportedStreamState): boolean {
   return a !== undefined && b !== undefined && a.copies[0]?.server === b.copies[0]?.server;
 }

@@ -35,7 +35,7 @@ export interface VerifyReplicasDependencies {
  * Returns the nodes that should have a shard. A node that is down and whose replicas were replaced
  * is left out.
  */
-export function expectedNodes(
+export function nodesExpectedToHoldShard(
   nodes: readonly NodeView[],
   assignment: ReplicaAssignment,
   shard: number,

@@ -12,7 +12,7 @@ const REPEAT_MS = 60_000;
 const ERRORS_MAX = 20;
 
 /** Resolves when the connection is closed. */
-export async function watchConnection(
+export async function logNatsConnectionStatus(
   connection: Pick<NatsConnection, "status" | "getServer" | "closed">,
   clock: Clock,
   warn: (message: string) => void,

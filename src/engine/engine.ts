@@ -9,40 +9,40 @@ import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { FollowerShard } from "../shard/follower-shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
-import type { Documents } from "./documents/documents.ts";
+import type { DocumentService } from "./documents/documents.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
 import type { AsyncTransact } from "./library/async-transaction.ts";
 import type { EmbeddedDatabase } from "./library/checked-database.ts";
-import { RunningTransactions } from "./library/running-transactions.ts";
+import { AsyncTransactionRunner } from "./library/running-transactions.ts";
 import type { SeriesAccess } from "./operations/series-access.ts";
 import type { SeriesApiKeys } from "./series/access/series-keys.ts";
 import type { SeriesUsers } from "./series/access/series-users.ts";
-import type { Users } from "./auth/users.ts";
+import type { UserStore } from "./auth/users.ts";
 import type { AdminService } from "./admin/admin-service.ts";
 import type {
   EngineDependencies,
   FollowerEngineDependencies,
 } from "./parts/engine-dependencies.ts";
-import type { DocumentBindings } from "./documents/bindings/document-bindings.ts";
+import type { TopicToBucketBindingManager } from "./documents/bindings/document-bindings.ts";
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
-import type { DocumentSource } from "./documents/library/document-source.ts";
+import type { BucketCallExecutor } from "./documents/library/document-source.ts";
 import { LibrarySession } from "./library/library-session.ts";
-import { closeTimeoutMs } from "./library/close-options.ts";
+import { parseCloseTimeoutMs } from "./library/close-options.ts";
 import type {
   CloseOptions,
-  CoreNamespace,
-  CoreTransactionScope,
+  NamespaceWithoutJobs,
+  SyncTransactionWithoutJobs,
   DatabaseClock,
 } from "./library/database-api.ts";
 import type { EventsScope } from "./events/events-scope-api.ts";
 import { SystemDatabaseClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
-import { encodeAndCheckEvent, createEventsScope } from "./events/events-scope.ts";
+import { encodeAndCheckEvent, createTransactionEventsApi } from "./events/events-scope.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
 import { createLocalKeyWaitProvider, createNamespaceKeysApi } from "./library/namespace-keys.ts";
 import type { KeysApi } from "./keys/keys-api.ts";
-import type { KeyspaceEvents } from "./keys/keyspace-events.ts";
+import type { KeyspaceEventPublisher } from "./keys/keyspace-events.ts";
 import type { NamespacesService } from "./keys/namespaces-service.ts";
 import type { PubSub } from "./keys/pubsub.ts";
 import { globalNamespace } from "./common/session-namespace.ts";
@@ -75,17 +75,17 @@ export type {
 } from "./parts/engine-dependencies.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
-export type RefreshScope = "keys" | "logins" | "all";
+export type FollowerRefreshScope = "keys" | "logins" | "all";
 
 export class Engine implements EmbeddedDatabase, StatsSource {
   readonly clock: DatabaseClock;
   readonly admin: AdminService;
   /** The user accounts and their permissions. */
-  readonly users: Users;
+  readonly users: UserStore;
   readonly scripts: LuaScripts;
   readonly pubsub: PubSub;
   /** Publishes notifications when the keys model reports a change. */
-  readonly keyspaceEvents: KeyspaceEvents;
+  readonly keyspaceEvents: KeyspaceEventPublisher;
   /** The state shared by the time-series services. */
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
@@ -97,9 +97,9 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   /** Runs the continuous queries, streams, subscriptions and bindings of time series. */
   readonly seriesWork: SeriesTasks;
   /** The document service, which callers use through a session. */
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   /** Runs the bindings that turn a topic's events into document writes. */
-  readonly documentBindings: DocumentBindings;
+  readonly documentBindings: TopicToBucketBindingManager;
   /** Provides backlogs, event searches and bulk tasks for operators. */
   readonly monitors: MonitorService;
   /** Posts the events of webhook groups to their URLs, once a server has started it. */
@@ -116,7 +116,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   closeListeners: (() => Promise<void>) | undefined;
   readonly #services: EngineServices;
   readonly #transactor: SyncTransactionRunner;
-  readonly #transactions: RunningTransactions;
+  readonly #transactions: AsyncTransactionRunner;
   readonly #parts: EngineDependencies;
   readonly #shard: Shard;
   readonly #model: EventsModel;
@@ -130,7 +130,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.#model = running.model;
     this.commandItemsMax = parts.settings.commandItemsMax;
     this.clock = new SystemDatabaseClock(parts.clock);
-    this.#transactions = new RunningTransactions(parts.clock, this);
+    this.#transactions = new AsyncTransactionRunner(parts.clock, this);
     const services = new EngineServices(parts, running, this);
     this.#services = services;
     this.#transactor = services.transactor;
@@ -170,7 +170,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    * Advances a follower's view to its newest replicated state. This is cheap for keys and users.
    * The state of events and time series is rebuilt completely, so ask for "all" only when needed.
    */
-  refresh(what: RefreshScope = "all"): void {
+  refresh(what: FollowerRefreshScope = "all"): void {
     for (const shard of [this.#services.keysShard, what === "all" ? this.#shard : undefined]) {
       if (shard instanceof FollowerShard) shard.refresh(what === "logins");
     }
@@ -242,7 +242,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.#services.namespaces.names();
   }
 
-  namespace(name: string): CoreNamespace {
+  namespace(name: string): NamespaceWithoutJobs {
     return {
       name,
       events: this.eventsOf(name),
@@ -258,7 +258,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /** Returns access to a namespace's documents for one remote library client. */
-  documentsIn(namespace: string): DocumentSource {
+  documentsIn(namespace: string): BucketCallExecutor {
     return this.#services.buckets.sourceIn(namespace);
   }
 
@@ -284,7 +284,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** Returns the event operations bound to a running transaction. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope {
-    return createEventsScope(this.#model, tx, namespaceId);
+    return createTransactionEventsApi(this.#model, tx, namespaceId);
   }
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */
@@ -341,7 +341,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.#shard.cause?.message;
   }
 
-  transact<T>(operation: (tx: CoreTransactionScope) => T): Promise<T> {
+  transact<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
     this.#transactor.checkOutside();
     const { responses } = this.#model;
     return this.#transactor.run((scope) => responses.strictly(() => operation(scope)));
@@ -392,7 +392,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   close(options?: CloseOptions): Promise<void> {
-    return (this.#closing ??= this.#close(closeTimeoutMs(options)));
+    return (this.#closing ??= this.#close(parseCloseTimeoutMs(options)));
   }
 
   async #close(timeoutMs: number): Promise<void> {

@@ -1,6 +1,11 @@
 /** Implements defineJob(), which declares a job type that producers and workers share. */
 import { invalidArgumentError } from "../base/invalid-argument.ts";
-import { checkShape, objectWithFields, optional, nonEmptyText } from "../engine/common/shape.ts";
+import {
+  checkShape,
+  objectWithFields,
+  optional,
+  nonEmptyTextShape,
+} from "../engine/common/shape.ts";
 import type { Job, JobOptions } from "../engine/library/jobs-api.ts";
 import { retryPolicy } from "../engine/operations/event-argument-shapes.ts";
 import { checkTopicName } from "../models/events/topics/catalog.ts";
@@ -9,7 +14,7 @@ import { callOptionsShape, schemaShape } from "./job-arguments.ts";
 const jobOptions = objectWithFields<JobOptions<unknown>>({
   schema: schemaShape,
   retry: optional(retryPolicy),
-  deadLetterTopic: optional(nonEmptyText),
+  deadLetterTopic: optional(nonEmptyTextShape),
 });
 
 /** Defines a type of job, whose events are in `topic`. A definition belongs to no database. */

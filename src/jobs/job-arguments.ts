@@ -4,12 +4,12 @@ import type { Shape } from "../engine/common/shape.ts";
 import {
   objectWithFields,
   functionShape,
-  number,
+  numberShape,
   optional,
   recordOf,
   abortSignalShape,
-  text,
-  textOrNumber,
+  textShape,
+  textOrNumberShape,
 } from "../engine/common/shape.ts";
 import type { AddOptions, BatchOptions, CallOptions } from "../engine/library/jobs-api.ts";
 import {
@@ -37,14 +37,14 @@ export const schemaShape = optional({
 });
 
 const callFields = {
-  id: optional(text),
+  id: optional(textShape),
   at: optional({
     expected: "a valid Date, or Unix milliseconds",
     accepts: (given) => Number.isFinite(types.isDate(given) ? given.getTime() : given),
   }),
-  in: optional(number),
-  priority: optional(number),
-  meta: optional(recordOf(textOrNumber)),
+  in: optional(numberShape),
+  priority: optional(numberShape),
+  meta: optional(recordOf(textOrNumberShape)),
   retry: optional(retryPolicy),
 };
 

@@ -1,5 +1,5 @@
 /** Implements `db.jobs`. A job is an event with a JSON payload, and its topic is its type. */
-import { checkShape, functionShape, object } from "../engine/common/shape.ts";
+import { checkShape, functionShape, objectShape } from "../engine/common/shape.ts";
 import { checkIdFormat, unknownBatchError } from "../engine/events/batch-queries.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
 import { checkPositiveIntegerUpTo } from "../engine/events/subscribe-request.ts";
@@ -66,7 +66,7 @@ export function createJobsApi(store: JobStore): JobsApi {
 
 function checkWork(name: string, [job, options, handler]: readonly unknown[]): void {
   checkShape(jobShape, job, `${name} job`);
-  checkShape(object, options, `${name} options`);
+  checkShape(objectShape, options, `${name} options`);
   checkShape(functionShape, handler, `${name} handler`);
 }
 

@@ -1,23 +1,26 @@
 /** Adds the job and workflow APIs to a database, its namespaces and its transactions. */
-import type { EmbeddedDatabase, DatabaseMembers } from "../engine/library/checked-database.ts";
+import type {
+  EmbeddedDatabase,
+  DatabaseWithoutTransact,
+} from "../engine/library/checked-database.ts";
 import { forwardMissingMembers } from "../engine/common/forward-members.ts";
 import type {
-  CoreTransaction,
+  AsyncTransactionWithoutJobs,
   RemoteTransaction,
 } from "../engine/library/async-transaction-api.ts";
 import { TransactionCallTracker } from "../engine/library/transaction-call-tracker.ts";
 import {
   withDatabaseArgumentChecks,
-  createCheckedTransact,
+  createArgumentCheckedTransact,
 } from "../engine/library/checked-database.ts";
 import type {
   CloseOptions,
-  CoreTransactionScope,
+  SyncTransactionWithoutJobs,
   Database,
   DatabaseClock,
   TransactionScope,
 } from "../engine/library/database-api.ts";
-import type { TransactVariants } from "../engine/library/transact-dispatcher.ts";
+import type { SyncAndAsyncTransact } from "../engine/library/transact-dispatcher.ts";
 import { createTransactDispatcher } from "../engine/library/transact-dispatcher.ts";
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
@@ -36,13 +39,13 @@ const INTERNAL_TRANSACTION_TRIES = 1000;
 export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
   return forwardMissingMembers(
     engine,
-    withJobs(withDatabaseArgumentChecks(engine), createCheckedTransact(engine)),
+    withJobs(withDatabaseArgumentChecks(engine), createArgumentCheckedTransact(engine)),
   );
 }
 
 export function withJobs(
-  db: DatabaseMembers,
-  core: TransactVariants<CoreTransactionScope, CoreTransaction>,
+  db: DatabaseWithoutTransact,
+  core: SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs>,
 ): Database {
   const { clock, namespace: coreNamespace, close: closeCore } = db;
   const onClosing = new Set<() => void>();
@@ -76,7 +79,7 @@ export function withJobs(
     for (const listener of onClosing) listener();
     return closeCore(options);
   };
-  return Object.assign(db as Omit<DatabaseMembers, "namespace">, apisOf(storeOf()), {
+  return Object.assign(db as Omit<DatabaseWithoutTransact, "namespace">, apisOf(storeOf()), {
     namespace: (name: string) => Object.assign(coreNamespace(name), apisOf(storeOf(name))),
     transact: createTransactDispatcher(forms),
     close,
@@ -87,9 +90,9 @@ export function withJobs(
 type StoreOf = (namespace?: string) => JobStore;
 
 function transactWithJobs(
-  { sync, async }: TransactVariants<CoreTransactionScope, CoreTransaction>,
+  { sync, async }: SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs>,
   storeOf: StoreOf,
-): TransactVariants {
+): SyncAndAsyncTransact {
   return {
     sync: sync && ((operation) => sync((tx) => operation(extend(tx, storeOf) as TransactionScope))),
     async: (operation, options) => {
@@ -109,7 +112,7 @@ function transactWithJobs(
  * Adds the job and workflow functions to a transaction. They return promises if `calls` is given.
  */
 function extend(
-  tx: CoreTransactionScope | CoreTransaction,
+  tx: SyncTransactionWithoutJobs | AsyncTransactionWithoutJobs,
   storeOf: StoreOf,
   calls?: TransactionCallTracker,
 ): unknown {
@@ -147,7 +150,7 @@ function extend(
 }
 
 function writerOf(
-  tx: CoreTransactionScope | CoreTransaction,
+  tx: SyncTransactionWithoutJobs | AsyncTransactionWithoutJobs,
   place: { clock: DatabaseClock; namespace: string | undefined; isSync: boolean },
 ): JobTransaction {
   const { clock, namespace, isSync } = place;

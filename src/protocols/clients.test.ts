@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeClient } from "../../test/support/fake-client.ts";
 import { openTestShard } from "../../test/support/test-shard.ts";
-import { Users } from "../engine/auth/users.ts";
+import { UserStore } from "../engine/auth/users.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { ClientRegistry } from "./clients.ts";
@@ -10,7 +10,7 @@ import type { Client } from "./clients.ts";
 
 test("ClientRegistry notifies only the clients of the user that was changed", async () => {
   const { shard } = await openTestShard();
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   const clients = new ClientRegistry(new RealClock(), users);
   const told: string[] = [];
   const userChanged: Client["userChanged"] = ({ isDeleted, before }) => {

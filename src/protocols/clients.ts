@@ -8,7 +8,7 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { keepsAllPermissions } from "../engine/auth/lost-permissions.ts";
-import type { UserChange, Users } from "../engine/auth/users.ts";
+import type { UserChange, UserStore } from "../engine/auth/users.ts";
 import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
@@ -119,7 +119,7 @@ export class ClientRegistry {
   /** If `users` and `limits` are given, the clients are notified of changes to them. */
   constructor(
     clock: Clock,
-    users?: Pick<Users, "onChange">,
+    users?: Pick<UserStore, "onChange">,
     limits?: Pick<LimitEnforcer, "onChange">,
   ) {
     this.pause = new ClientPause(clock);

@@ -3,7 +3,7 @@
  * serve. A listener without such a route serves every request itself.
  */
 import type { Duplex } from "node:stream";
-import type { RefreshScope } from "../engine/engine.ts";
+import type { FollowerRefreshScope } from "../engine/engine.ts";
 import type { RelayedConnection } from "./open-port.ts";
 
 /** The local and remote addresses of a client's connection, and any state saved in a handover. */
@@ -42,5 +42,5 @@ export interface LeaderRoute {
   /**
    * Makes this node's newest replicated state visible. Call it before a read; see Engine.refresh().
    */
-  refresh(what?: RefreshScope): void;
+  refresh(what?: FollowerRefreshScope): void;
 }

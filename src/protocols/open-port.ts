@@ -12,7 +12,7 @@ import type { ConnectionEndpoints, SuspendedClient } from "../cluster/node-strea
 export interface RelayedConnection extends Duplex, ConnectionEndpoints {
   /** Must be called when a listener has accepted the connection. */
   accept?(): void;
-  /** Lets the leader hand the connection back at a handover. See NodeStream. */
+  /** Lets the leader hand the connection back at a handover. See InterNodeStream. */
   allowReturn?(): void;
   readonly returned?: SuspendedClient | undefined;
   setKeepAlive(isOn?: boolean, afterMs?: number): unknown;

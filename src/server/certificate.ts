@@ -6,7 +6,7 @@
  * Invalid files, for instance half-written ones, are ignored: the old certificate stays in use.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
+import { WarningThrottle } from "../engine/common/throttled-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { ListenerTls, TlsCredentials } from "../protocols/tls-port.ts";
 import { readTls, tlsFilesSnapshot } from "./config/read-tls.ts";
@@ -30,7 +30,7 @@ export class Certificate implements ListenerTls {
   readonly isOnly: boolean;
   #files: TlsFiles;
   readonly #parts: CertificateDependencies;
-  readonly #refusals: ThrottledWarnings;
+  readonly #refusals: WarningThrottle;
   #current: ValidatedTlsCredentials;
   /** The content of the files when they were last read, used to detect changes. */
   #seen: string | undefined;
@@ -43,7 +43,7 @@ export class Certificate implements ListenerTls {
     this.#files = files;
     this.#parts = parts;
     const { clock, log } = parts;
-    this.#refusals = new ThrottledWarnings({ clock, warn: (message) => log.warn({}, message) });
+    this.#refusals = new WarningThrottle({ clock, warn: (message) => log.warn({}, message) });
     this.isOnly = files.isOnly;
     this.#seen = tlsFilesSnapshot(files);
     this.#current = parts.checked ?? readTls(files);

@@ -4,7 +4,7 @@
  */
 import { connectNode } from "../cluster/connect-node.ts";
 import { detachNode } from "../engine/open/leave-cluster.ts";
-import { openFileTree } from "../engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../engine/open/open-file-tree.ts";
 import { alignShards } from "../sharding/offline/align-shards.ts";
 import { detachShards } from "../sharding/offline/detach-shards.ts";
 import { listNonMetaShards } from "../engine/layout/directories.ts";
@@ -51,7 +51,7 @@ function optionsOf(config: ServerConfig, { clock, log }: Dependencies) {
     clock,
     random: new RealRandom(),
     memtableBytesMax: engine.memtableBytes,
-    openStore: (directory: string) => openFileTree(disk, directory, { warn }),
+    openStore: (directory: string) => openOnDiskBaseTree(disk, directory, { warn }),
     connect:
       cluster &&
       ((shard: number) => {

@@ -1,5 +1,5 @@
 /** Logs and counts the samples of Prometheus and OpenTelemetry that were not stored. */
-import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
+import { WarningThrottle } from "../engine/common/throttled-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { DroppedSamples } from "../protocols/http/influx/dropped-samples.ts";
 
@@ -10,7 +10,7 @@ export function createDroppedSamplesReporter(parts: {
   readonly warn: (message: string) => void;
   readonly count: (dropped: DroppedSamples) => void;
 }): (dropped: DroppedSamples) => void {
-  const warnings = new ThrottledWarnings(parts);
+  const warnings = new WarningThrottle(parts);
   return (dropped) => {
     const { protocol, database, reason, count, example } = dropped;
     parts.count(dropped);

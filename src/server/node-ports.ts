@@ -10,7 +10,7 @@
  * another node.
  */
 import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
-import { NodeStream } from "../cluster/node-stream.ts";
+import { InterNodeStream } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type {
@@ -91,9 +91,10 @@ export class NodePorts {
     const keeper: ConnectionHandover = {
       keeps: (socket) => {
         const { isOn, isStaying } = this.handover();
-        return isOn && (socket instanceof NodeStream ? socket.isReturnable : isStaying);
+        return isOn && (socket instanceof InterNodeStream ? socket.isReturnable : isStaying);
       },
-      keep: async (each) => (each instanceof NodeStream ? each.returnClient() : port.take(each)),
+      keep: async (each) =>
+        each instanceof InterNodeStream ? each.returnClient() : port.take(each),
     };
     const open: PortOpener = async (_address, acceptor) => port.serve(acceptor, leads);
     return Object.assign(open, { keeper });

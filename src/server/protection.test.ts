@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../test/support/test-shard.ts";
 import { until } from "../../test/support/until.ts";
-import { Users } from "../engine/auth/users.ts";
+import { UserStore } from "../engine/auth/users.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { buildServerConfig } from "./config/server-config.ts";
@@ -15,8 +15,8 @@ type Flags = Readonly<Record<string, string>>;
 /** Sets up users that persist across restarts. */
 async function setUp() {
   const { shard } = await openTestShard();
-  const start = async (flags: Flags = {}): Promise<{ users: Users; warnings: string[] }> => {
-    const users = new Users(shard, new SeededRandom(1));
+  const start = async (flags: Flags = {}): Promise<{ users: UserStore; warnings: string[] }> => {
+    const users = new UserStore(shard, new SeededRandom(1));
     const warnings: string[] = [];
     const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
     await applyPasswordSettings(users, config, (text) => void warnings.push(text));

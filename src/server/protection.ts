@@ -14,8 +14,8 @@ import { adminAccessRequest } from "../engine/auth/admin-request.ts";
 import { toBinaryString } from "../engine/auth/binary.ts";
 import { passwordsDiffer } from "../engine/auth/logins.ts";
 import { isSeriesOnlyUser } from "../engine/series/access/series-users.ts";
-import type { Account, Users } from "../engine/auth/users.ts";
-import { defaultUser, isPasswordless } from "../engine/auth/users.ts";
+import type { Account, UserStore } from "../engine/auth/users.ts";
+import { defaultUserName, isPasswordless } from "../engine/auth/users.ts";
 import { formatListenAddress, isLoopback } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
@@ -33,7 +33,7 @@ const changeUsers = adminAccessRequest("acl|setuser");
  * open.
  */
 export async function applyPasswordSettings(
-  users: Users,
+  users: UserStore,
   config: ServerConfig,
   warn: Warn,
 ): Promise<PasswordProtection> {
@@ -49,7 +49,7 @@ export async function applyPasswordSettings(
     stopWarning?.();
     users.requirePassword(toBinaryString(password));
     // Rehashing can run in the background, because it changes only how the password is displayed.
-    users.rehashPasswords(defaultUser).catch(() => undefined);
+    users.rehashPasswords(defaultUserName).catch(() => undefined);
     stopWarning = warnOfChangedPassword(users, toBinaryString(password), warn);
   };
   if (respPassword !== undefined) {
@@ -72,7 +72,7 @@ export async function applyPasswordSettings(
  * warns.
  */
 export function applyFollowerPasswordSettings(
-  users: Users,
+  users: UserStore,
   config: ServerConfig,
 ): PasswordProtection {
   const changePassword = (password: string): void =>
@@ -87,7 +87,7 @@ function publicAddressOf({ resp, http, grpc, mongo, admin }: ServerConfig): stri
   return found && formatListenAddress(found);
 }
 
-function refuseToOpen(users: Users): void {
+function refuseToOpen(users: UserStore): void {
   if (!isPasswordless(users.default) || users.default.access.state.hadPassword !== true) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
@@ -97,11 +97,11 @@ function refuseToOpen(users: Users): void {
 }
 
 /** Warns if the database has users while clients without a password still have all permissions. */
-function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: Warn): void {
+function warnOfOpenDefault(users: UserStore, { requiresAuth }: ServerConfig, warn: Warn): void {
   const { access } = users.default;
   if (!isPasswordless(users.default) || !access.isAdministrator) return;
   const others = users.all.filter(({ name, access: { state } }) => {
-    return name !== defaultUser && !(requiresAuth && isSeriesOnlyUser(state));
+    return name !== defaultUserName && !(requiresAuth && isSeriesOnlyUser(state));
   });
   if (others.length === 0) return;
   warn(
@@ -111,17 +111,17 @@ function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: W
 }
 
 /** Stores, for the next start, whether there was a password. */
-function recordHadPassword(users: Users, { respPassword }: ServerConfig): Promise<void> {
+function recordHadPassword(users: UserStore, { respPassword }: ServerConfig): Promise<void> {
   const hadPassword = respPassword !== undefined;
-  return users.update(defaultUser, (state: StoredUserState = unrestrictedUserState) => {
+  return users.update(defaultUserName, (state: StoredUserState = unrestrictedUserState) => {
     return (state.hadPassword === true) === hadPassword ? state : { ...state, hadPassword };
   });
 }
 
 /** Warns if the settings override a password from ACL SETUSER or `cronosdb reset-password`. */
-async function warnOfStoredPassword(users: Users, password: string, warn: Warn): Promise<void> {
+async function warnOfStoredPassword(users: UserStore, password: string, warn: Warn): Promise<void> {
   const { passwords } = users.default.access.state;
-  if (passwords.length === 0 || (await users.hasOnlyPassword(defaultUser, password))) return;
+  if (passwords.length === 0 || (await users.hasOnlyPassword(defaultUserName, password))) return;
   warn(
     "The password of the user default is the one in the settings (CRONOS_REQUIREPASS), not the " +
       "different one stored in the database. To use the stored one, remove the setting",
@@ -131,11 +131,11 @@ async function warnOfStoredPassword(users: Users, password: string, warn: Warn):
 /**
  * Warns whenever the default user's password is changed, since a restart would revert the change.
  */
-function warnOfChangedPassword(users: Users, password: string, warn: Warn): () => void {
+function warnOfChangedPassword(users: UserStore, password: string, warn: Warn): () => void {
   return users.onChange(({ account, before }) => {
     if (account !== users.default || !passwordsDiffer(before, account.access.state)) return;
     const check = async (): Promise<void> => {
-      if (await users.hasOnlyPassword(defaultUser, password)) return;
+      if (await users.hasOnlyPassword(defaultUserName, password)) return;
       warn(
         "The password of the user default was changed, but the settings have another one, which " +
           "is valid again after a restart: change CRONOS_REQUIREPASS, too",
@@ -146,7 +146,7 @@ function warnOfChangedPassword(users: Users, password: string, warn: Warn): () =
 }
 
 /** Warns if no user can manage users any more. The check runs now and after each change. */
-function warnOfLockout(users: Users, warn: Warn): void {
+function warnOfLockout(users: UserStore, warn: Warn): void {
   let isLocked = false;
   const check = (): void => {
     const wasLocked = isLocked;

@@ -1,7 +1,7 @@
 /** Counts the failed logins of all protocols, and logs them at most once a minute. */
 import type { EngineMetrics } from "../engine/common/metrics.ts";
-import type { Users } from "../engine/auth/users.ts";
-import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
+import type { UserStore } from "../engine/auth/users.ts";
+import { WarningThrottle } from "../engine/common/throttled-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 
 export interface RefusedLoginDependencies {
@@ -10,8 +10,8 @@ export interface RefusedLoginDependencies {
   readonly warn: (message: string) => void;
 }
 
-export function reportRefusedLogins(users: Users, parts: RefusedLoginDependencies): void {
-  const warnings = new ThrottledWarnings(parts);
+export function reportRefusedLogins(users: UserStore, parts: RefusedLoginDependencies): void {
+  const warnings = new WarningThrottle(parts);
   users.denials.onEntry(({ reason, user, client }) => {
     if (reason !== "auth") return;
     parts.metrics.count("loginsRefused");
@@ -19,7 +19,7 @@ export function reportRefusedLogins(users: Users, parts: RefusedLoginDependencie
   });
 }
 
-function reasonOf(users: Users, name: string): string {
+function reasonOf(users: UserStore, name: string): string {
   if (name === "") return "no credentials, or an unknown API key";
   const account = users.find(name);
   // An unknown name is not logged, because people sometimes type their password as the user name.

@@ -6,8 +6,8 @@ import { setImmediate as turn } from "node:timers/promises";
 import { FakeEncodedEvents } from "../../test/support/fake-encoded-events.ts";
 import { openTestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
-import { Users } from "../engine/auth/users.ts";
-import { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
+import { UserStore } from "../engine/auth/users.ts";
+import { KeyspaceEventPublisher } from "../engine/keys/keyspace-events.ts";
 import { PubSub } from "../engine/keys/pubsub.ts";
 import type { Session } from "../engine/sessions/session.ts";
 import { RealClock } from "../ports/real-clock.ts";
@@ -31,9 +31,9 @@ class FakeEngine implements ServerEngine {
     this.done = done;
   }
 
-  readonly users = new Users(shard, new SeededRandom(1));
+  readonly users = new UserStore(shard, new SeededRandom(1));
   readonly pubsub = new PubSub();
-  readonly keyspaceEvents = new KeyspaceEvents(this.pubsub);
+  readonly keyspaceEvents = new KeyspaceEventPublisher(this.pubsub);
 
   openSession(): Session {
     throw new Error("Not used");

@@ -15,9 +15,9 @@ import type { ReplicaVerification } from "../cluster/verify-replicas.ts";
 import type { AdminApi } from "../engine/admin/admin-api.ts";
 import type { ApiKeyOperations } from "../engine/operations/guarded-series-keys.ts";
 import type { SeriesAccess } from "../engine/operations/series-access.ts";
-import type { DocumentBindings } from "../engine/documents/bindings/document-bindings.ts";
+import type { TopicToBucketBindingManager } from "../engine/documents/bindings/document-bindings.ts";
 import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
-import type { DocumentSource } from "../engine/documents/library/document-source.ts";
+import type { BucketCallExecutor } from "../engine/documents/library/document-source.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
 import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { EngineMetrics, StatsSource } from "../engine/common/metrics.ts";
@@ -54,14 +54,14 @@ import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
 import type { RespStaleReads, RespEngine, RespRouting } from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
-  documentsIn(namespace: string): DocumentSource;
+  documentsIn(namespace: string): BucketCallExecutor;
 }
 
 /** The subset of an open database that the server uses. */
 export interface ServerEngine extends StatsSource, RespEngine {
   readonly events: EventsApi;
   /** The bindings through which a topic's events write documents. */
-  readonly documentBindings?: DocumentBindings;
+  readonly documentBindings?: TopicToBucketBindingManager;
   readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
   readonly monitors?: Pick<MonitorService, "of" | "recordRates">;
   readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;

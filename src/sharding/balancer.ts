@@ -6,7 +6,7 @@
  *   hold commands ─▶ store the transitional map ─▶ drain its sources ─▶ store the settled map
  */
 import { toCronosError } from "../base/errors.ts";
-import type { LinkService } from "../cluster/links.ts";
+import type { ShardRpcClient } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
@@ -20,10 +20,10 @@ import type { LocalShard } from "./links/local-shard.ts";
 import { readShardPlan } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
 import {
-  hasReachedMapVersion,
+  isSlotMigrationComplete,
   slotMapKey,
   shardPlanKey,
-  completedMapVersionKey,
+  completedSlotMapVersionKey,
 } from "../engine/layout/rows.ts";
 
 /** The number of failed attempts between two warnings that hash slots cannot move. */
@@ -55,7 +55,7 @@ export class Balancer {
   readonly #points: PointMover;
   readonly #topics: Movers["topics"];
   readonly #buckets: Movers["buckets"];
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   #working: Promise<void> | undefined;
 
   constructor(own: LocalShard, { keys, maps, points, topics, buckets }: Movers) {
@@ -121,10 +121,11 @@ export class Balancer {
    */
   async #storeReachedVersion(): Promise<void> {
     const { shard, routes, links } = this.#own;
-    if (links.isClosed || hasReachedMapVersion(shard.tip, routes.map.version)) return;
+    if (links.isClosed || isSlotMigrationComplete(shard.tip, routes.map.version)) return;
     await shard.execute((tx) => {
       tx.useReserve();
-      if (!this.isMoving) tx.put(completedMapVersionKey, encodeJsonRowValue(routes.map.version));
+      if (!this.isMoving)
+        tx.put(completedSlotMapVersionKey, encodeJsonRowValue(routes.map.version));
     });
   }
 

@@ -14,7 +14,7 @@ import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import type { Database } from "../engine/library/database-api.ts";
 import { openEmbedded as open } from "./open-embedded.ts";
-import { openFileTree } from "../engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../engine/open/open-file-tree.ts";
 import { open as openEngine, openDirectory } from "../engine/open/open.ts";
 import { consolidateShards } from "./consolidate-shards.ts";
 
@@ -164,7 +164,7 @@ test("consolidateShards() gives up when the disk of shard 0 is full, and loses n
   const gathered = consolidateShards(path, quiet, (directory, options) => {
     const disk = new RealDisk();
     if (directory === path) disk.freeBytes = async () => 0;
-    const openBaseTree = (store: string) => openFileTree(disk, store, quiet);
+    const openBaseTree = (store: string) => openOnDiskBaseTree(disk, store, quiet);
     const machine = { clock: new RealClock(), random: new RealRandom() };
     return openDirectory(directory, { ...machine, disk, openBaseTree }, options);
   });

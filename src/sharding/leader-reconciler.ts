@@ -3,9 +3,9 @@
  * the plan. Runs on the meta shard.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { planHandOvers } from "../cluster/hand-overs.ts";
-import type { HandOver } from "../cluster/hand-overs.ts";
-import type { ReplicaProcess } from "../cluster/replica-process.ts";
+import { planLeadershipHandOvers } from "../cluster/hand-overs.ts";
+import type { LeadershipHandOver } from "../cluster/hand-overs.ts";
+import type { ReplicaPeerEndpoint } from "../cluster/replica-process.ts";
 import { findShardLeader } from "../cluster/roster.ts";
 import type { ShardReplica } from "../cluster/roster.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
@@ -25,7 +25,7 @@ export class LeaderReconciler {
   /** The reason why the last handover failed, if it did. */
   problem: string | undefined;
   readonly #shards: Shards;
-  readonly #process: ReplicaProcess;
+  readonly #process: ReplicaPeerEndpoint;
   readonly #clock: Clock;
   /**
    * The monotonic time in ms before which a failed handover is not retried, by shard and target
@@ -35,7 +35,7 @@ export class LeaderReconciler {
   #isHandingOver = false;
 
   /** Starts a background loop that runs until `shards` is closed. */
-  constructor(shards: Shards, process: ReplicaProcess, clock: Clock) {
+  constructor(shards: Shards, process: ReplicaPeerEndpoint, clock: Clock) {
     this.#shards = shards;
     this.#process = process;
     this.#clock = clock;
@@ -50,9 +50,12 @@ export class LeaderReconciler {
     return this.#isHandingOver || this.#wanted().length > 0;
   }
 
-  #wanted(): HandOver[] {
+  #wanted(): LeadershipHandOver[] {
     const { plan } = this.#shards.balancer;
-    return planHandOvers(this.replicas, { ...plan, busy: [META_SHARD, ...plan.map.owners] });
+    return planLeadershipHandOvers(this.replicas, {
+      ...plan,
+      busy: [META_SHARD, ...plan.map.owners],
+    });
   }
 
   async #run(): Promise<void> {
@@ -76,7 +79,7 @@ export class LeaderReconciler {
     }
   }
 
-  async #handOver({ leader, to }: HandOver): Promise<void> {
+  async #handOver({ leader, to }: LeadershipHandOver): Promise<void> {
     const clock = this.#clock;
     const { links } = this.#shards;
     const { shard, epoch } = leader;
@@ -92,6 +95,6 @@ export class LeaderReconciler {
   }
 }
 
-function nameOf({ leader, to }: HandOver): string {
+function nameOf({ leader, to }: LeadershipHandOver): string {
   return `${leader.shard} ${to}`;
 }

@@ -7,8 +7,8 @@ import { toCronosError } from "../base/errors.ts";
 import { nodeStoresShard } from "../cluster/assignment.ts";
 import type { NodesByShard } from "../cluster/assignment.ts";
 import { planReplicaAssignment } from "../cluster/replica-moves.ts";
-import type { ReplicaProcess } from "../cluster/replica-process.ts";
-import { peerName } from "../cluster/roster.ts";
+import type { ReplicaPeerEndpoint } from "../cluster/replica-process.ts";
+import { replicaPeerName } from "../cluster/roster.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { LeaderReconciler } from "./leader-reconciler.ts";
@@ -23,7 +23,7 @@ const REPORT_AFTER_MS = 30_000;
 
 export interface ReplicaReconcilerDependencies {
   readonly shards: Shards;
-  readonly process: ReplicaProcess;
+  readonly process: ReplicaPeerEndpoint;
   readonly leaders: Pick<LeaderReconciler, "isMoving" | "problem">;
   readonly clock: Clock;
   readonly replaceAfterMs: number;
@@ -59,9 +59,9 @@ export class ReplicaReconciler {
     if (this.#failure !== undefined) return this.#failure;
     const running = this.#parts.process.roster.replicas;
     const nodes = new Set(running.map(({ node }) => node));
-    const current = new Set(running.filter(({ isCurrent }) => isCurrent).map(peerName));
+    const current = new Set(running.filter(({ isCurrent }) => isCurrent).map(replicaPeerName));
     const held = replicasIn(plan);
-    const late = held.find((each) => nodes.has(each.node) && !current.has(peerName(each)));
+    const late = held.find((each) => nodes.has(each.node) && !current.has(replicaPeerName(each)));
     if (late !== undefined) return `Node ${late.node} has not caught up with shard ${late.shard}`;
     const leaving =
       held.find(({ node }) => plan.drained.includes(node)) ??
@@ -88,9 +88,9 @@ export class ReplicaReconciler {
 
   #noteDown(plan: ShardPlan): void {
     const { clock } = this.#parts;
-    const running = new Set(this.#parts.process.roster.replicas.map(peerName));
+    const running = new Set(this.#parts.process.roster.replicas.map(replicaPeerName));
     const down = replicasIn(plan)
-      .map(peerName)
+      .map(replicaPeerName)
       .filter((name) => !running.has(name));
     const since = (name: string): number => this.#downSince.get(name) ?? clock.monotonic();
     this.#downSince = new Map(down.map((name) => [name, since(name)]));
@@ -100,14 +100,14 @@ export class ReplicaReconciler {
     const { clock, replaceAfterMs, warn } = this.#parts;
     const before = clock.monotonic() - Math.min(REPORT_AFTER_MS, replaceAfterMs);
     const down = replicasIn(plan).filter((each) => {
-      return (this.#downSince.get(peerName(each)) ?? Infinity) <= before;
+      return (this.#downSince.get(replicaPeerName(each)) ?? Infinity) <= before;
     });
     for (const each of down) {
-      if (this.#reported.has(peerName(each))) continue;
+      if (this.#reported.has(replicaPeerName(each))) continue;
       const next = `it is replaced when it has been down for ${replaceAfterMs / 1_000} s`;
       warn(`The replica of shard ${each.shard} on node ${each.node} is down: ${next}`);
     }
-    this.#reported = new Set(down.map(peerName));
+    this.#reported = new Set(down.map(replicaPeerName));
   }
 
   async #step(before: ShardPlan): Promise<void> {
@@ -134,7 +134,7 @@ export class ReplicaReconciler {
     const stored = shards.routes.map.shards.length;
     const count = Math.max(map.shards.length, kept, stored);
     const isLost = (shard: number, node: string): boolean => {
-      const since = this.#downSince.get(peerName({ shard, node })) ?? Infinity;
+      const since = this.#downSince.get(replicaPeerName({ shard, node })) ?? Infinity;
       return clock.monotonic() - since >= replaceAfterMs;
     };
     const isHandingOver = leaders.isMoving && leaders.problem === undefined;

@@ -4,8 +4,8 @@
  * See docs/design/shards.md.
  */
 import type { CronosError } from "../base/errors.ts";
-import { Links } from "../cluster/links.ts";
-import type { LinksDependencies, LinkService } from "../cluster/links.ts";
+import { ShardLinkManager } from "../cluster/links.ts";
+import type { ShardLinkManagerDependencies, ShardRpcClient } from "../cluster/links.ts";
 import { shardNumbers, META_SHARD } from "../cluster/slot-map.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
@@ -15,11 +15,11 @@ import { exclusiveFootprint } from "../shard/retry-priorities.ts";
 import { ShardedDocuments } from "./documents/sharded-documents.ts";
 import { ShardedTopics } from "./topics/sharded-topics.ts";
 import type { LocalEventDependencies } from "./topics/topic-dependencies.ts";
-import type { Documents } from "../engine/documents/documents.ts";
+import type { DocumentService } from "../engine/documents/documents.ts";
 import { abortableWait } from "../engine/keys/key-waits.ts";
 import type { KeyWaitProvider } from "../engine/keys/key-waits.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
-import type { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
+import type { KeyspaceEventPublisher } from "../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../engine/keys/pubsub.ts";
 import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import type { StatsSource } from "../engine/common/metrics.ts";
@@ -76,14 +76,14 @@ export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource 
     readonly series: SeriesLinkDependencies;
     readonly topics: LocalEventDependencies;
   };
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   readonly pubsub: PubSub;
   readonly scripts: LuaScripts;
-  readonly keyspaceEvents: KeyspaceEvents;
+  readonly keyspaceEvents: KeyspaceEventPublisher;
   shards: OtherShards | undefined;
 }
 
-export interface ShardsOptions extends Omit<LinksDependencies, "clock" | "time"> {
+export interface ShardsOptions extends Omit<ShardLinkManagerDependencies, "clock" | "time"> {
   /**
    * Whether the process belongs to a cluster node, whose logs are not in the shards' directories.
    */
@@ -125,7 +125,7 @@ interface Calls {
 }
 
 export class Shards implements OtherShards {
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   readonly routes: SlotRoutes;
   readonly branches: TransactionBranches;
   readonly changes: SharedKeyTracking;
@@ -151,12 +151,12 @@ export class Shards implements OtherShards {
   readonly #host: CoordinatorHost;
   readonly #meta: MetaRowReplicator;
   readonly #ends: LogEndGuard | undefined;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: ShardEngine, options: ShardsOptions) {
     const { shard, clock, random, series } = engine.shardParts;
-    const links = new Links({ ...options, clock, time: shard });
+    const links = new ShardLinkManager({ ...options, clock, time: shard });
     const routes = new SlotRoutes(decodePlacement(shard.tip.get(slotMapKey)), clock);
     const locks = new KeyLocks();
     const held = new RowLocks(clock);

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
-import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
+import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 import type { EventInput, EventWorker } from "../../src/engine/events/events-api.ts";
 import { openWithClock } from "../../src/engine/open/open.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -87,7 +87,7 @@ class Traffic {
 }
 
 function startWorkers(
-  { events }: Pick<CoreDatabase, "events">,
+  { events }: Pick<DatabaseWithoutJobs, "events">,
   isDown: () => boolean,
 ): EventWorker[] {
   return groups.map(([topic, group]) => {
@@ -162,7 +162,7 @@ export async function writeShop(directory: string, pending: number): Promise<voi
   await db.close();
 }
 
-async function writeData(db: CoreDatabase): Promise<void> {
+async function writeData(db: DatabaseWithoutJobs): Promise<void> {
   await db.series("telemetry").createDatabase();
   await db.events.publish({
     topic: "exports",

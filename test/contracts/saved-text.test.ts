@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
+import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { jsonToLineProtocol } from "../../src/protocols/http/influx/json-points.ts";
 import { parseJson } from "../../src/protocols/http/read-body.ts";
@@ -60,7 +60,7 @@ const lines = [
 
 /** Writes to a new database and reads the data back, without server-assigned timestamps. */
 function seriesReader(
-  db: CoreDatabase,
+  db: DatabaseWithoutJobs,
   write?: (name: string, bytes: Buffer) => Promise<void>,
 ): Read {
   let count = 0;

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
-import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
+import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 
 const at = 1_700_000_000_000;
 
 /** Calls every method of db.series() and returns the results. */
-async function program(db: CoreDatabase): Promise<readonly unknown[]> {
+async function program(db: DatabaseWithoutJobs): Promise<readonly unknown[]> {
   const told: unknown[] = [];
   const tell = async (work: Promise<unknown>): Promise<void> => {
     const refused = (error: unknown): unknown => {

@@ -10,7 +10,7 @@ import { after, test } from "node:test";
 import type { Key } from "../../src/base/key.ts";
 import { repairDatabaseFiles } from "../../src/cli/repair/repair-data.ts";
 import type { Engine } from "../../src/engine/engine.ts";
-import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../src/engine/open/open-file-tree.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { describeRowInView } from "../../src/engine/open/row-names.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -30,7 +30,7 @@ const parts = {
   random: new RealRandom(),
   verifyStore: verifyLmdbTree,
   rebuildStore: rebuildLmdbTree,
-  openStore: (directory: string) => openFileTree(disk, directory, { warn: assert.fail }),
+  openStore: (directory: string) => openOnDiskBaseTree(disk, directory, { warn: assert.fail }),
 };
 
 /** Resolves when a worker of the group has handled the event. */

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Key } from "../../src/base/key.ts";
 import { repairDatabaseFiles } from "../../src/cli/repair/repair-data.ts";
-import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../src/engine/open/open-file-tree.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
@@ -27,7 +27,7 @@ const parts = {
   random: new RealRandom(),
   verifyStore: verifyLmdbTree,
   rebuildStore: rebuildLmdbTree,
-  openStore: (directory: string) => openFileTree(disk, directory, { warn: assert.fail }),
+  openStore: (directory: string) => openOnDiskBaseTree(disk, directory, { warn: assert.fail }),
 };
 const nothing = { repaired: [], lost: [] };
 const keyCount = 1000;

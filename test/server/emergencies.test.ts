@@ -9,7 +9,7 @@ import {
   fetchClusterAndShardStatus,
   formatClusterAndShardStatus,
 } from "../../src/cli/cluster/read-status.ts";
-import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../src/engine/open/open-file-tree.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
@@ -151,7 +151,9 @@ test("verify names a node with a changed row, until it has been copied again", a
 
 /** Changes a value through the store's API, so that its checksums stay valid. */
 async function changeValue(directory: string, from: string, to: string): Promise<void> {
-  const base = await openFileTree(new RealDisk(), join(directory, "store"), { warn: () => {} });
+  const base = await openOnDiskBaseTree(new RealDisk(), join(directory, "store"), {
+    warn: () => {},
+  });
   try {
     const rows = Array.from(base.range("", undefined), ([key, value]) => {
       return { key, text: Buffer.from(value).toString("latin1") };

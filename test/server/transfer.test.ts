@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sendNodeRequest } from "../../src/cluster/node-request.ts";
-import { NatsPeers } from "../../src/cluster/nats-peers.ts";
+import { NatsPeerMessaging } from "../../src/cluster/nats-peers.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
@@ -25,7 +25,11 @@ test("a leader hands over on request and becomes a follower", async (t) => {
   const toLeader = await leader.connect();
   await toLeader.check("SET k v", "+OK\r\n");
   const next = must(cluster.nodes.find((node) => node !== leader));
-  const peers = new NatsPeers(connection, { ...longTimeoutOptions, shard: "0", node: "test" });
+  const peers = new NatsPeerMessaging(connection, {
+    ...longTimeoutOptions,
+    shard: "0",
+    node: "test",
+  });
   const name = await sendNodeRequest(peers, leader.name, { kind: "transfer", to: next.name });
   assert.equal(name, next.name);
   assert.equal(await cluster.leader(leader), next);

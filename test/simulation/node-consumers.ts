@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type {
   EncodedDelivery,
-  EncodedSubscription,
+  EncodedEventSubscription,
 } from "../../src/engine/events/encoded-events.ts";
 import type { StoredEvent } from "../../src/engine/events/events-api.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
@@ -16,7 +16,7 @@ interface Consumer {
   readonly group: string;
   readonly partition: number | undefined;
   /** The subscription, or undefined until the database has confirmed it. */
-  subscription: EncodedSubscription | undefined;
+  subscription: EncodedEventSubscription | undefined;
 }
 
 interface ReceivedDelivery {

@@ -3,7 +3,7 @@
  * has a RESP form, an optional db.transact() form, and its effect on the model, which throws
  * Refused wherever the database must reject the command.
  */
-import type { CoreTransactionScope } from "../../src/engine/library/database-api.ts";
+import type { SyncTransactionWithoutJobs } from "../../src/engine/library/database-api.ts";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 
 export interface ModelKey {
@@ -29,7 +29,7 @@ export interface Command {
   /** In a transaction, an "event" command applies at COMMIT and an "apart" command immediately. */
   readonly kind?: "event" | "apart";
   readonly apply: (space: NamespaceModel, now: number) => void;
-  readonly call?: (tx: CoreTransactionScope, namespace: string) => unknown;
+  readonly call?: (tx: SyncTransactionWithoutJobs, namespace: string) => unknown;
 }
 
 export function emptyNamespaceModel(): NamespaceModel {

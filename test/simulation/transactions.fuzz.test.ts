@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../../src/base/errors.ts";
-import type { CoreTransactionScope } from "../../src/engine/library/database-api.ts";
+import type { SyncTransactionWithoutJobs } from "../../src/engine/library/database-api.ts";
 import { findKeysFaults } from "../../src/models/keys/check-keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
@@ -129,7 +129,7 @@ class Run {
   async #transact(name: string, commands: readonly Command[]): Promise<NamespaceModel | undefined> {
     const space = this.#copy(name);
     const givesUp = this.#random.below(6) === 0;
-    const run = (tx: CoreTransactionScope): void => {
+    const run = (tx: SyncTransactionWithoutJobs): void => {
       for (const command of commands) {
         if (command.call === undefined) continue;
         try {

@@ -1,6 +1,6 @@
 /** An in-memory database with shorthand methods for the documents of bucket "b". */
 import type { BsonArray } from "../../src/bson/types.ts";
-import type { Documents } from "../../src/engine/documents/documents.ts";
+import type { DocumentService } from "../../src/engine/documents/documents.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EngineMetrics } from "../../src/engine/common/metrics.ts";
 import type {
@@ -22,7 +22,7 @@ type Fields = Readonly<Record<string, unknown>>;
 export interface DocumentsDatabase {
   readonly engine: Engine;
   readonly log: MemoryLog;
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   readonly session: Session;
   insert(...rows: readonly Fields[]): Promise<InsertResult>;
   find(filter?: Fields, bucket?: string): Promise<readonly unknown[]>;

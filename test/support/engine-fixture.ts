@@ -9,8 +9,8 @@ import type { Epoch, LogIndex } from "../../src/base/ids.ts";
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../src/engine/events/encoded-events.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import type { EventInput, StoredEvent, TopicSettings } from "../../src/engine/events/events-api.ts";
@@ -189,7 +189,7 @@ export interface ReceivedEvent extends StoredEvent {
 }
 
 /** A subscriber that records its deliveries. */
-export class Inbox implements EncodedSubscriber {
+export class Inbox implements EncodedEventSubscriber {
   readonly deliveries: EncodedDelivery[] = [];
   /** All received events, in order of arrival. */
   readonly received: ReceivedEvent[] = [];
@@ -198,14 +198,14 @@ export class Inbox implements EncodedSubscriber {
   /** Whether deliveries are acknowledged immediately. */
   isAcking = false;
   endReason: string | undefined;
-  #subscription: EncodedSubscription | undefined;
+  #subscription: EncodedEventSubscription | undefined;
 
-  get subscription(): EncodedSubscription {
+  get subscription(): EncodedEventSubscription {
     if (this.#subscription === undefined) throw new Error("Not subscribed yet");
     return this.#subscription;
   }
 
-  set subscription(subscription: EncodedSubscription) {
+  set subscription(subscription: EncodedEventSubscription) {
     this.#subscription = subscription;
   }
 

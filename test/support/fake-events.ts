@@ -8,8 +8,8 @@ import { stringifyIfNumber, stringifyNumberValues } from "../../src/base/number-
 import type {
   EncodedEventsApi,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../src/engine/events/encoded-events.ts";
 import type {
   BatchReceipt,
@@ -89,7 +89,7 @@ const noChange: ChangedEvents = {
 /** A fake subscription to which a test can push deliveries. */
 export interface FakeEncodedSubscription {
   readonly options: EncodedSubscribeOptions;
-  readonly subscriber: EncodedSubscriber;
+  readonly subscriber: EncodedEventSubscriber;
   resumes: number;
   closed: boolean;
   released: boolean;
@@ -155,8 +155,8 @@ export class FakeEvents
 
   async subscribeEncoded(
     options: EncodedSubscribeOptions,
-    subscriber: EncodedSubscriber,
-  ): Promise<EncodedSubscription> {
+    subscriber: EncodedEventSubscriber,
+  ): Promise<EncodedEventSubscription> {
     if (options.topic === "") throw new CronosError("INVALID_ARGUMENT", "topic is required");
     const state = { resumes: 0, closed: false, released: false, allowed: [] };
     const held: FakeEncodedSubscription = { options, subscriber, ...state };

@@ -1,6 +1,6 @@
 /** Patches all databases in this process to use the bucket layout selected in test-layout.ts. */
 import { must } from "../../src/base/assert.ts";
-import { Documents } from "../../src/engine/documents/documents.ts";
+import { DocumentService } from "../../src/engine/documents/documents.ts";
 import { andThen } from "../../src/engine/documents/maybe-promise.ts";
 import { bucketsInPipeline } from "../../src/engine/operations/pipeline-resources.ts";
 import type { CallContext } from "../../src/engine/sessions/call-context.ts";
@@ -10,7 +10,7 @@ import { ShardedDocuments } from "../../src/sharding/documents/sharded-documents
 import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
 
 const divided = { shards: [...Array(LAYOUT_SHARDS).keys()], key: hashedKeyPattern(["_id"]) };
-const { createIndexesWithin, beginIndexes, changeIndex, aggregate } = Documents.prototype;
+const { createIndexesWithin, beginIndexes, changeIndex, aggregate } = DocumentService.prototype;
 const { save } = BucketCatalog.prototype;
 let created = 0;
 
@@ -27,19 +27,19 @@ function keepUniqueWhole(): void {
     const isWhole = bucket.placement === divided && hasUnique(bucket.indexes);
     save.call(this, tx, isWhole ? { ...bucket, placement: { shards: [1] } } : bucket);
   };
-  Documents.prototype.createIndexesWithin = function (context, request) {
+  DocumentService.prototype.createIndexesWithin = function (context, request) {
     const moved = gather(this, context, hasUnique(request.indexes) ? request.bucket : "");
     return andThen(moved, () => createIndexesWithin.call(this, context, request));
   };
-  Documents.prototype.beginIndexes = function (context, bucket, indexes) {
+  DocumentService.prototype.beginIndexes = function (context, bucket, indexes) {
     const moved = gather(this, context, hasUnique(indexes) ? bucket : "");
     return andThen(moved, () => beginIndexes.call(this, context, bucket, indexes));
   };
-  Documents.prototype.changeIndex = function (context, bucket, change) {
+  DocumentService.prototype.changeIndex = function (context, bucket, change) {
     const moved = gather(this, context, change.preparesUnique === true ? bucket : "");
     return andThen(moved, () => changeIndex.call(this, context, bucket, change));
   };
-  Documents.prototype.aggregate = function (context, request) {
+  DocumentService.prototype.aggregate = function (context, request) {
     const last = request.pipeline.filter((stage) => stage instanceof Map && stage.has("$out"));
     const moved = gather(this, context, bucketsInPipeline(last)[0]?.bucket ?? "");
     return andThen(moved, () => aggregate.call(this, context, request));
@@ -51,7 +51,7 @@ function hasUnique(indexes: readonly { readonly isUnique?: boolean | undefined }
 }
 
 function gather(
-  documents: Documents,
+  documents: DocumentService,
   context: CallContext,
   name: string,
 ): Promise<void> | undefined {

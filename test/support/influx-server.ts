@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { FastifyInstance } from "fastify";
 import fastify from "fastify";
 import type { SeriesAccess } from "../../src/engine/operations/series-access.ts";
-import type { Users } from "../../src/engine/auth/users.ts";
+import type { UserStore } from "../../src/engine/auth/users.ts";
 import { influxQueryRoutes } from "../../src/protocols/http/influx/query-routes.ts";
 import { RequestTracker } from "../../src/protocols/http/influx/request-tracker.ts";
 import { serveInflux } from "../../src/protocols/http/influx/serve-influx.ts";
@@ -15,7 +15,7 @@ import type { DroppedSamples } from "../../src/protocols/http/influx/dropped-sam
 export async function influxServer(limits: Parameters<typeof openQueryFixture>[2] = {}): Promise<{
   readonly server: FastifyInstance;
   readonly access: SeriesAccess;
-  readonly users: Users;
+  readonly users: UserStore;
   readonly clock: SimulatedClock;
   readonly dropped: readonly DroppedSamples[];
   post(url: string, body: string | Buffer, headers?: Record<string, string>): Promise<string>;

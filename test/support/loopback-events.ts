@@ -7,8 +7,8 @@ import { ProtobufReader } from "../../src/base/protobuf.ts";
 import type {
   EncodedEvent,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../src/engine/events/encoded-events.ts";
 import type { BatchReceipt, PublishReceipt } from "../../src/engine/events/events-api.ts";
 import { FakeEncodedEvents } from "./fake-encoded-events.ts";
@@ -23,7 +23,7 @@ export class LoopbackEvents extends FakeEncodedEvents {
   #waiting: Waiting[] = [];
   #waitingAt = 0;
   #isStopped = false;
-  #subscriber: EncodedSubscriber | undefined;
+  #subscriber: EncodedEventSubscriber | undefined;
   #offset = 0;
   #delivery = 0;
   #full = false;
@@ -71,8 +71,8 @@ export class LoopbackEvents extends FakeEncodedEvents {
 
   override async subscribeEncoded(
     options: EncodedSubscribeOptions,
-    subscriber: EncodedSubscriber,
-  ): Promise<EncodedSubscription> {
+    subscriber: EncodedEventSubscriber,
+  ): Promise<EncodedEventSubscription> {
     this.#subscriber = subscriber;
     this.#credits = options.credits ?? 1000;
     return {

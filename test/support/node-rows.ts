@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { logIndex } from "../../src/base/ids.ts";
-import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../src/engine/open/open-file-tree.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../../src/log/jetstream/shard-stream.ts";
@@ -39,7 +39,9 @@ export async function hashNodeRows(
 
 async function rowsAt(head: number, directory: string, stream: ShardStream): Promise<string> {
   const clock = new RealClock();
-  const base = await openFileTree(new RealDisk(), join(directory, "store"), { warn: () => {} });
+  const base = await openOnDiskBaseTree(new RealDisk(), join(directory, "store"), {
+    warn: () => {},
+  });
   const replica = openReplica(base, 16 * 1024 * 1024);
   const source = new StreamFollower({ stream, clock, from: logIndex(replica.index + 1) });
   const follower = new Follower({ replica, clock });

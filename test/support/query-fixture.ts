@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultEngineSettings, queryLimits } from "../../src/engine/common/settings.ts";
 import { SeriesUsers } from "../../src/engine/series/access/series-users.ts";
-import { Users } from "../../src/engine/auth/users.ts";
+import { UserStore } from "../../src/engine/auth/users.ts";
 import { executeSelect } from "../../src/influxql/execute-select.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { SeriesAccess } from "../../src/engine/operations/series-access.ts";
@@ -26,7 +26,7 @@ export interface QueryFixture extends TestShard {
   readonly models: SeriesModels;
   readonly writes: SeriesWriteService;
   readonly access: SeriesAccess;
-  readonly users: Users;
+  readonly users: UserStore;
   readonly queries: QueryService;
   readonly write: (lines: string) => Promise<void>;
   /** Runs a query and returns its JSON response without the outer "results" wrapper. */
@@ -45,7 +45,7 @@ export async function openQueryFixture(
   await shard.execute((tx) => models.catalog.createDatabase(tx, "db"));
   const writes = new SeriesWriteService({ shard, clock, models });
   const random = new SeededRandom(1);
-  const users = new Users(shard, random);
+  const users = new UserStore(shard, random);
   const keys = new SeriesApiKeys({ shard, random, models });
   const access = new SeriesAccess({ users, keys, catalog: models.catalog, clock });
   const queries: QueryService = new QueryService({

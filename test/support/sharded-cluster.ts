@@ -9,8 +9,8 @@ import { nodeStoresShard } from "../../src/cluster/assignment.ts";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
 import type { RowCopyProgress } from "../../src/cluster/copy-rows.ts";
 import type { ClusterNodeOptions } from "../../src/cluster/node-options.ts";
-import { ReplicaProcess } from "../../src/cluster/replica-process.ts";
-import { peerName } from "../../src/cluster/roster.ts";
+import { ReplicaPeerEndpoint } from "../../src/cluster/replica-process.ts";
+import { replicaPeerName } from "../../src/cluster/roster.ts";
 import { shardNumbers, META_SHARD } from "../../src/cluster/slot-map.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
@@ -70,7 +70,7 @@ export class Replica {
   clock: NodeClock;
   /** The cluster node, or undefined while the process is not running. */
   node: ClusterNode | undefined;
-  process: ReplicaProcess | undefined;
+  process: ReplicaPeerEndpoint | undefined;
   serving: Serving | undefined;
   hasDirectory = false;
   readonly #world: ShardedCluster;
@@ -119,11 +119,11 @@ export class Replica {
         this.process?.roster.sendHeartbeat();
       },
     });
-    const peers = everybody.connect(peerName({ shard, node: name }), clock);
+    const peers = everybody.connect(replicaPeerName({ shard, node: name }), clock);
     this.node = node;
     const onSurplus = (): void => void clock.after(50, () => this.#remove());
     const about = { shard, name, zone: this.#world.zoneOf(name), onSurplus };
-    this.process = new ReplicaProcess({ ...about, node, peers, clock, random });
+    this.process = new ReplicaPeerEndpoint({ ...about, node, peers, clock, random });
   }
 
   /** Deletes this replica as the supervisor would. Records a fault if too few copies remain. */
@@ -150,7 +150,7 @@ export class Replica {
     const change = isCutOff ? "add" : "delete";
     this.hasServers = !isCutOff;
     must(parts[this.shard]).peers.cutOff[change](this.name);
-    everybody.cutOff[change](peerName({ shard: this.shard, node: this.name }));
+    everybody.cutOff[change](replicaPeerName({ shard: this.shard, node: this.name }));
   }
 
   kill(): void {

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
+  EncodedEventSubscriber,
 } from "../../src/engine/events/encoded-events.ts";
 import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import type { RemoteTransactionEvents } from "../../src/engine/library/async-transaction-api.ts";
@@ -16,7 +16,7 @@ import { SimulatedShards } from "./simulated-shards.ts";
 import type { SimulatedShardsOptions } from "./simulated-shards.ts";
 
 /** A subscriber that records its deliveries and notifications. */
-export class Inbox implements EncodedSubscriber {
+export class Inbox implements EncodedEventSubscriber {
   readonly deliveries: EncodedDelivery[] = [];
   readonly notifications: string[] = [];
   hasCapacity = true;

@@ -4,7 +4,7 @@
  * process. Call die() and then open() to recover from a kill or a power loss.
  */
 import type { Engine } from "../../src/engine/engine.ts";
-import { withRunFiles } from "../../src/engine/open/open-file-tree.ts";
+import { withSeriesRowsInRunFiles } from "../../src/engine/open/open-file-tree.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -35,7 +35,7 @@ export class SimulatedNode {
     const { clock, disk, random, storage, settings } = this;
     const warn = (message: string) => this.warnings.push(message);
     const openBaseTree = (directory: string) => {
-      return withRunFiles(openMemoryTree(storage), { disk, directory, warn });
+      return withSeriesRowsInRunFiles(openMemoryTree(storage), { disk, directory, warn });
     };
     return openDirectory("data", { clock, disk, random, openBaseTree }, { settings, warn });
   }

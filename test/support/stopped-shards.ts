@@ -1,7 +1,7 @@
 /** Simulates the data directory of a stopped two-shard node, and the logs of both shards. */
 import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
-import { nodeFile } from "../../src/cluster/node-file.ts";
+import { nodeStateFile } from "../../src/cluster/node-file.ts";
 import type { DetachConnection } from "../../src/engine/open/leave-cluster.ts";
 import { alignShards } from "../../src/sharding/offline/align-shards.ts";
 import type { AlignShardsDependencies } from "../../src/sharding/offline/align-shards.ts";
@@ -60,7 +60,7 @@ export class StoppedNode {
   }
 
   file(shard: number) {
-    return nodeFile(this.disk, shardDirectory("data", shard));
+    return nodeStateFile(this.disk, shardDirectory("data", shard));
   }
 
   /** Appends a record with each of the given times, as the shard's leader would. */

@@ -6,13 +6,13 @@
  * directories contain it and must open in all later versions.
  */
 import assert from "node:assert/strict";
-import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
+import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 
 const far = Date.UTC(2090, 0, 1);
 const limits = { concurrency: 2, perKey: { tag: "to", concurrency: 1 } };
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
-export async function writeBaseContents(db: CoreDatabase): Promise<void> {
+export async function writeBaseContents(db: DatabaseWithoutJobs): Promise<void> {
   await db.events.configureTopic("jobs", { partitions: 2, maxAttempts: 1 });
   await db.events.publishBatch(
     range(20).map((n) => ({ topic: "jobs", id: `later-${n}`, at: far + n, payload: `p${n}` })),
@@ -38,19 +38,19 @@ export async function writeBaseContents(db: CoreDatabase): Promise<void> {
 }
 
 /** Makes the final write before the process is killed, so that it exists only in the log. */
-export async function writeLogOnlyKey(db: CoreDatabase): Promise<void> {
+export async function writeLogOnlyKey(db: DatabaseWithoutJobs): Promise<void> {
   await db.keys.set("last", "value");
 }
 
 /** Writes data for features that the first release did not have. */
-export async function writeLaterFeatures(db: CoreDatabase): Promise<void> {
+export async function writeLaterFeatures(db: DatabaseWithoutJobs): Promise<void> {
   await db.events.publish({ topic: "mail", id: "urgent", at: 1, payload: "p", priority: 5 });
   await db.events.createGroup("senders", "mail");
   await db.events.limitGroup("senders", "mail", limits);
   await db.events.pauseGroup("senders", "mail", true);
 }
 
-export async function checkBaseContents(db: CoreDatabase): Promise<void> {
+export async function checkBaseContents(db: DatabaseWithoutJobs): Promise<void> {
   const { items } = await db.events.listPending({ topic: "jobs", limit: 100 });
   const pending = items.filter(({ id }) => id.startsWith("later-"));
   assert.deepEqual(
@@ -85,7 +85,7 @@ export async function checkBaseContents(db: CoreDatabase): Promise<void> {
   assert.equal(String(await db.zmap().get("order:1")), "ann");
 }
 
-export async function checkLaterFeatures(db: CoreDatabase): Promise<void> {
+export async function checkLaterFeatures(db: DatabaseWithoutJobs): Promise<void> {
   const [senders] = await db.events.getGroup("senders");
   assert.deepEqual(senders?.limits, limits);
   assert.equal(senders?.paused, true);

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
-import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
+import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 import { checkCollations, writeCollations } from "./collation-contents.ts";
 import type { Query } from "./collation-contents.ts";
 import {
@@ -51,7 +51,7 @@ const indexes: readonly (readonly [key: Record<string, 1 | -1 | string>, options
   [{ "$**": 1 }, {}],
 ];
 
-export async function writeFormat2(db: CoreDatabase): Promise<void> {
+export async function writeFormat2(db: DatabaseWithoutJobs): Promise<void> {
   // By default ids and events are kept for a week, and the checks would fail after that.
   const kept = { dedupTtlMs: FAR.getTime() - Date.now(), retentionMs: 0 };
   await db.events.configureTopic("jobs", { ...kept, partitions: 2 });
@@ -87,7 +87,7 @@ export async function writeCommands(link: PipelinedRespClient): Promise<void> {
   for (const command of commands) await link.request(command);
 }
 
-export async function checkFormat2(db: CoreDatabase): Promise<void> {
+export async function checkFormat2(db: DatabaseWithoutJobs): Promise<void> {
   await checkCollations(db);
   await checkBaseContents(db);
   await checkLaterFeatures(db);
@@ -105,7 +105,7 @@ export async function checkFormat2(db: CoreDatabase): Promise<void> {
   await assert.rejects(streets.insert({ name: "åboulevard" }), { code: "ALREADY_EXISTS" });
 }
 
-async function checkPlaces(db: CoreDatabase): Promise<void> {
+async function checkPlaces(db: DatabaseWithoutJobs): Promise<void> {
   const bucket = db.namespace("shop").bucket("places");
   assert.deepEqual(await bucket.find({}).toArray(), places);
   assert.equal((await bucket.listIndexes()).filter(({ name }) => name !== "_id_").length, 12);

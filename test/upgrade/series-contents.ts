@@ -3,10 +3,10 @@
  * keep running. The written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
-import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
+import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 import { until } from "../support/until.ts";
 
-export async function writeSeries(db: CoreDatabase): Promise<void> {
+export async function writeSeries(db: DatabaseWithoutJobs): Promise<void> {
   const home = db.series("home");
   await home.createDatabase();
   const copies = "SELECT v INTO copied FROM cpu GROUP BY *";
@@ -19,7 +19,7 @@ export async function writeSeries(db: CoreDatabase): Promise<void> {
 }
 
 /** Checks that the standing queries run. `sent` collects the lines that the subscription sends. */
-export async function checkSeries(db: CoreDatabase, sent: readonly string[]): Promise<void> {
+export async function checkSeries(db: DatabaseWithoutJobs, sent: readonly string[]): Promise<void> {
   const home = db.series("home");
   await home.write("cpu v=2 120000000000");
   await db.events.publish({ topic: "readings", id: "1", at: 1, payload: '{"v":2}' });

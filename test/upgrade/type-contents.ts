@@ -3,13 +3,13 @@
  * written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
-import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
+import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 
 /** Two timestamps, in seconds, that fall into different shard groups. */
 const first = 1_767_225_600;
 const second = 1_768_435_200;
 
-export async function writeTypes(db: CoreDatabase): Promise<void> {
+export async function writeTypes(db: DatabaseWithoutJobs): Promise<void> {
   const home = db.series("home");
   await home.createDatabase();
   const lines = [`m a=1i,b=1i ${first}`, `m a=2.5,b="7" ${second}`];
@@ -17,7 +17,7 @@ export async function writeTypes(db: CoreDatabase): Promise<void> {
   await home.query("ALTER MEASUREMENT m FIELD b SET TYPE string");
 }
 
-export async function checkTypes(db: CoreDatabase): Promise<void> {
+export async function checkTypes(db: DatabaseWithoutJobs): Promise<void> {
   const home = db.series("home");
   const [keys] = await home.query("SHOW FIELD KEYS");
   assert.deepEqual(
@@ -41,7 +41,7 @@ export async function checkTypes(db: CoreDatabase): Promise<void> {
 }
 
 /** Checks the data of series-contents.ts, which predates per-shard-group field types. */
-export async function checkOldTypes(db: CoreDatabase): Promise<void> {
+export async function checkOldTypes(db: DatabaseWithoutJobs): Promise<void> {
   const home = db.series("home");
   const before = await home.query("SELECT * FROM cpu");
   await assert.rejects(home.write('cpu v="x" 2', { precision: "s" }), /exists as type float/);

@@ -9,10 +9,10 @@
 import { CronosError } from "../../base/errors.ts";
 import { connectNode } from "../../cluster/connect-node.ts";
 import type { NodeConnection } from "../../cluster/connect-node.ts";
-import { historyFile } from "../../cluster/history.ts";
-import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
-import { removeStreams } from "../../cluster/remove-streams.ts";
-import { shardDirectory, shardsOfNode } from "../../engine/layout/directories.ts";
+import { newestRecordFile } from "../../cluster/history.ts";
+import { isSameStreamCreationTime, nodeStateFile } from "../../cluster/node-file.ts";
+import { removeClusterNatsStreams } from "../../cluster/remove-streams.ts";
+import { shardDirectory, listClusteredShards } from "../../engine/layout/directories.ts";
 import { streamHasRecord } from "../../log/jetstream/local-history.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
@@ -39,7 +39,7 @@ export async function rebuildCluster(config: ServerConfig, isConfirmed: boolean)
   const meta = await connectNode(joinOptionsOf(0));
   await refuseLeader(meta, cluster.deadlines.leaseMs).finally(() => meta.close());
   const whole = [];
-  for (const shard of await shardsOfNode(disk, dataDir)) {
+  for (const shard of await listClusteredShards(disk, dataDir)) {
     const connection = await connectNode(joinOptionsOf(shard));
     const path = shardDirectory(dataDir, shard);
     whole.push(await hasRecordsOf(path, connection).finally(() => connection.close()));
@@ -47,7 +47,7 @@ export async function rebuildCluster(config: ServerConfig, isConfirmed: boolean)
   if (whole.length > 0 && !whole.includes(false)) {
     throw refused(`The NATS servers have all records of ${dataDir}: start the node as usual`);
   }
-  const streams = await removeStreams(joinOptionsOf(0), !isConfirmed);
+  const streams = await removeClusterNatsStreams(joinOptionsOf(0), !isConfirmed);
   if (!isConfirmed) {
     const losses = [...lost, ...streams.map((name) => `Stream ${name}`)];
     return [...losses.map((loss) => `WOULD BE LOST ${loss}`), "Nothing was changed: add --yes"];
@@ -68,9 +68,9 @@ async function refuseLeader({ leases }: NodeConnection, leaseMs: number): Promis
 }
 
 async function hasRecordsOf(path: string, { log, logMadeAt }: NodeConnection): Promise<boolean> {
-  const node = await nodeFile(disk, path).read();
-  const newest = await historyFile(disk, path).read();
-  if (node === undefined || !isSameLog(node.log, logMadeAt)) return false;
+  const node = await nodeStateFile(disk, path).read();
+  const newest = await newestRecordFile(disk, path).read();
+  if (node === undefined || !isSameStreamCreationTime(node.log, logMadeAt)) return false;
   return newest === undefined || streamHasRecord(log, clock, newest);
 }
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { toCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { openFileTree } from "../../engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -41,7 +41,7 @@ async function database(
   }
   await log.close();
   if (applied > 0) {
-    const tree = await openFileTree(disk, `${directory}/store`, { warn: assert.fail });
+    const tree = await openOnDiskBaseTree(disk, `${directory}/store`, { warn: assert.fail });
     const rows = ["a1", "a2", "b1"].map((key) => {
       return { kind: "put", key, value: Buffer.from(`value-${key}`) } as const;
     });
@@ -129,7 +129,7 @@ test("inspectDataDirectory() counts the rows in runs, and finds a damaged one", 
 
 test("inspectDataDirectory() reports faults that prevent startup with the same message", async (context) => {
   const whole = await database(context);
-  const tree = await openFileTree(disk, `${whole}/store`, { warn: assert.fail });
+  const tree = await openOnDiskBaseTree(disk, `${whole}/store`, { warn: assert.fail });
   const block = { kind: "put", key: `Sb${"\0".repeat(12)}`, value: Buffer.from("block") } as const;
   await tree.write([block], logIndex(6));
   await tree.close();
@@ -146,10 +146,13 @@ test("inspectDataDirectory() reports faults that prevent startup with the same m
     await cp(`${whole}/store`, `${copy}/store`, { recursive: true });
     await cut();
     const { faults } = await inspectDataDirectory(copy, parts);
-    await assert.rejects(openFileTree(disk, `${copy}/store`, { warn: assert.fail }), (error) => {
-      assert.deepEqual(faults, [toCronosError(error).message], name);
-      return true;
-    });
+    await assert.rejects(
+      openOnDiskBaseTree(disk, `${copy}/store`, { warn: assert.fail }),
+      (error) => {
+        assert.deepEqual(faults, [toCronosError(error).message], name);
+        return true;
+      },
+    );
     await rm(copy, { recursive: true });
   }
 });

@@ -2,7 +2,7 @@
  * Finds inconsistent rows of the keys model in a stopped database (see models/keys/check-keys.ts).
  * Later log records are replayed over the base tree in memory, so nothing on disk changes.
  */
-import { incomingKeyPrefix } from "../../engine/layout/rows.ts";
+import { partlyMigratedKeyPrefix } from "../../engine/layout/rows.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import { verifySegments } from "../../log/segments/verify-segments.ts";
@@ -28,7 +28,8 @@ export async function findKeyspaceFaults(
     // it.
     decodeMutations(Buffer.from(body), {
       put: (key, value) => {
-        if (key.startsWith(keysPrefix) || key.startsWith(incomingKeyPrefix)) store.put(key, value);
+        if (key.startsWith(keysPrefix) || key.startsWith(partlyMigratedKeyPrefix))
+          store.put(key, value);
       },
       delete: (key) => store.delete(key),
       deleteRange: (start, end) => store.deleteRange(start, end),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { epoch } from "../../base/ids.ts";
-import { openFileTree } from "../../engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { open } from "../../engine/open/open.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
@@ -21,7 +21,7 @@ import { inspectDataDirectory } from "../inspect/inspect-data.ts";
 import { repairDatabaseFiles } from "./repair-data.ts";
 
 const disk = new RealDisk();
-const openStore = (directory: string) => openFileTree(disk, directory, { warn: () => {} });
+const openStore = (directory: string) => openOnDiskBaseTree(disk, directory, { warn: () => {} });
 const clock = new RealClock();
 const random = new SeededRandom(1);
 const storeParts = { openStore, verifyStore: verifyLmdbTree, rebuildStore: rebuildLmdbTree };

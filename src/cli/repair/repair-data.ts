@@ -11,7 +11,7 @@
  * Rows are changed by ordinary transactions. No background work runs, so no event fires and no key
  * expires. Repairs that lose data run only if the user accepts the loss.
  */
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { truncateLog, planLogTruncation } from "../../log/segments/truncate-log.ts";
 import type { LogTruncationPlan } from "../../log/segments/truncate-log.ts";
@@ -147,7 +147,7 @@ class DataRepair implements RepairReport {
   async #repairLog(directory: string, appliedIndex: number): Promise<boolean> {
     const { disk, random } = this.#parts;
     const found = await planLogTruncation(disk, directory, appliedIndex);
-    const node = nodeFile(disk, this.#dataDir);
+    const node = nodeStateFile(disk, this.#dataDir);
     const hasLog = (await findLogDirectory(disk, this.#dataDir)) !== undefined;
     // For a cluster node without a local log, report the loss of the records that are only in the
     // cluster's log, even if its store is empty and there is nothing to truncate.

@@ -1,5 +1,5 @@
 /** Creates the dependencies that a repair needs to work on the real file system. */
-import { openFileTree } from "../../engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -14,7 +14,7 @@ export function createRepairDependencies(): RepairDependencies {
     disk,
     clock: new RealClock(),
     random: new RealRandom(),
-    openStore: (directory) => openFileTree(disk, directory, { warn }),
+    openStore: (directory) => openOnDiskBaseTree(disk, directory, { warn }),
     verifyStore: verifyLmdbTree,
     rebuildStore: rebuildLmdbTree,
   };

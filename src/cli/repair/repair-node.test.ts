@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../../../test/support/server-process.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
-import { openFileTree } from "../../engine/open/open-file-tree.ts";
+import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { open } from "../../engine/open/open.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 
@@ -51,7 +51,9 @@ test("a node of one shard whose store is empty leaves its cluster only with --ye
   const { dataDir } = shardedServers(t);
   await (await open(dataDir)).close();
   for (const name of ["records", "store"]) rmSync(join(dataDir, name), { recursive: true });
-  await (await openFileTree(new RealDisk(), join(dataDir, "store"), { warn: () => {} })).close();
+  await (
+    await openOnDiskBaseTree(new RealDisk(), join(dataDir, "store"), { warn: () => {} })
+  ).close();
   writeFileSync(join(dataDir, "node"), JSON.stringify({ log: "today" }));
   const asked = await runCommand(["repair", dataDir]);
   assert.match(asked.stdout, /^WOULD BE LOST .*Records 1 to the end/);

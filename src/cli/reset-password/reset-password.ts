@@ -4,7 +4,7 @@ import { unrestrictedUserState } from "../../engine/auth/access.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
 import { toBinaryString } from "../../engine/auth/binary.ts";
 import { toSuppliedPassword } from "../../engine/auth/rules.ts";
-import { defaultUser } from "../../engine/auth/users.ts";
+import { defaultUserName } from "../../engine/auth/users.ts";
 import { open } from "../../engine/open/open.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
@@ -41,7 +41,7 @@ export async function resetUserPassword(
   try {
     const password = requestedPassword ?? users.makePassword(DIGITS);
     const name = toBinaryString(user);
-    if (name === defaultUser && users.default.access.state.hadPassword === true) {
+    if (name === defaultUserName && users.default.access.state.hadPassword === true) {
       warn(
         "The last server on this directory had a password in its settings (CRONOS_REQUIREPASS). " +
           "It takes precedence over the new one: change or remove it before the next start",
@@ -49,7 +49,7 @@ export async function resetUserPassword(
     }
     const change = (before: StoredUserState | undefined): StoredUserState => {
       if (before === undefined) throw new CronosError("NOT_FOUND", `There is no user ${user}`);
-      const rules = name === defaultUser ? unrestrictedUserState : {};
+      const rules = name === defaultUserName ? unrestrictedUserState : {};
       const passwords = [toSuppliedPassword(password).sha256];
       return { ...before, ...rules, isOn: true, noPassword: false, passwords };
     };

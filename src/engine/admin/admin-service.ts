@@ -4,7 +4,7 @@ import { FollowerShard } from "../../shard/follower-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
 import { databaseId } from "../common/database-id.ts";
-import { readAllRows } from "./read-all-rows.ts";
+import { verifyAllRowsReadable } from "./read-all-rows.ts";
 import type { EngineSettings } from "../common/settings.ts";
 
 export interface AdminDependencies {
@@ -41,12 +41,12 @@ export class AdminService implements AdminApi {
 
   /**
    * Reads every row to verify its checksum, and rejects with CORRUPTION on a mismatch. Resolves to
-   * false if `goesOn` returned false, which stops the scan early.
+   * false if `shouldContinue` returned false, which stops the scan early.
    */
-  readAllRows(goesOn: () => boolean): Promise<boolean> {
+  readAllRows(shouldContinue: () => boolean): Promise<boolean> {
     const { shard } = this.#parts;
-    return readAllRows(() => {
-      if (!goesOn()) return undefined;
+    return verifyAllRowsReadable(() => {
+      if (!shouldContinue()) return undefined;
       if (shard instanceof FollowerShard) shard.refresh();
       return shard.current;
     });
@@ -72,9 +72,9 @@ export class AdminService implements AdminApi {
     const before = await this.#parts.log.stats();
     await this.#parts.flush();
     const after = await this.#parts.log.stats();
-    const gone = before.segments.filter((segment) => !after.segments.includes(segment));
+    const removedSegments = before.segments.filter((segment) => !after.segments.includes(segment));
     return {
-      segmentsRemoved: gone.length,
+      segmentsRemoved: removedSegments.length,
       bytesFreed: Math.max(0, before.bytes - after.bytes),
     };
   }

@@ -11,17 +11,17 @@ import { TimeSliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
  * pinned. Resolves to false if `view` returns undefined before the scan ends. Rejects with
  * CORRUPTION if a row is damaged.
  */
-export async function readAllRows(view: () => ReadView | undefined): Promise<boolean> {
+export async function verifyAllRowsReadable(view: () => ReadView | undefined): Promise<boolean> {
   for (let from: Key | undefined = ""; from !== undefined; await yieldToEventLoop()) {
     const rows = view();
     if (rows === undefined) return false;
-    from = readRowsForTimeSlice(rows, from);
+    from = verifyRowsForTimeSlice(rows, from);
   }
   return true;
 }
 
 /** Reads rows for one time slice. Returns the key to resume from, or undefined at the end. */
-export function readRowsForTimeSlice(rows: ReadView, from: Key): Key | undefined {
+export function verifyRowsForTimeSlice(rows: ReadView, from: Key): Key | undefined {
   const slices = new TimeSliceCounter();
   for (const [key, value] of rows.range(from, undefined)) {
     if (slices.isDone(value.length) && key !== from) return key;

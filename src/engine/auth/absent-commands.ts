@@ -71,6 +71,6 @@ export function isNoOpRule(rule: string): boolean {
  * Returns true if the ACL rule has no effect, or had none in an earlier CronosDB version. A user
  * restricted only by such rules was an administrator then, and must remain one after an upgrade.
  */
-export function isOrWasNoOpRule(rule: string): boolean {
+export function isNoOpRuleInAnyVersion(rule: string): boolean {
   return isNoOpRule(rule) || laterCommands.has(rule.slice(1));
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UserPermissions, newUserState } from "./access.ts";
+import { UserPermissions, initialUserState } from "./access.ts";
 import type { AccessRequest } from "./access-request.ts";
 import { beginExclusiveAccessRequest } from "./exclusive-request.ts";
-import { applyRule, joinSelectors } from "./rules.ts";
+import { applyAclRule, joinAclSelectorArguments } from "./rules.ts";
 
 const names = {
   isCommand: (name: string) => ["get", "set", "config", "config|get"].includes(name),
@@ -11,8 +11,8 @@ const names = {
 };
 
 function stateOf(rules: string) {
-  const joined = joinSelectors(rules.split(" "));
-  return joined.reduce((state, rule) => applyRule(state, rule, names), newUserState);
+  const joined = joinAclSelectorArguments(rules.split(" "));
+  return joined.reduce((state, rule) => applyAclRule(state, rule, names), initialUserState);
 }
 
 const get: AccessRequest = {
@@ -111,7 +111,7 @@ test("UserPermissions.denial: the set that allows BEGIN EXCLUSIVE must allow BEG
   const isAllowed = (...selectors: readonly (readonly string[])[]): boolean => {
     const sets = selectors.map((commands) => ({ commands, keys: [], channels: [] }));
     return (
-      new UserPermissions({ ...newUserState, selectors: sets }).denial(
+      new UserPermissions({ ...initialUserState, selectors: sets }).denial(
         beginExclusiveAccessRequest,
       ) === undefined
     );

@@ -22,14 +22,14 @@ import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import { isNoOpRule, isOrWasNoOpRule } from "./absent-commands.ts";
+import { isNoOpRule, isNoOpRuleInAnyVersion } from "./absent-commands.ts";
 import type { AccessRequest, AccessDenial, RequestedCommand } from "./access-request.ts";
 import { rangeCovers } from "./key-range.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { RequestedKeyAccess } from "./key-use.ts";
 import { isSameRole, RolePermissions } from "./roles.ts";
 import type { Role } from "./roles.ts";
-import { RuleSet } from "./rule-set.ts";
+import { CompiledAclRules } from "./rule-set.ts";
 import type { RuleSetDenial, AclRules } from "./rule-set.ts";
 import type { StoredScramKeys } from "./scram-keys.ts";
 
@@ -72,7 +72,7 @@ export interface StoredUserState extends AclRules {
   readonly series?: SeriesPermissions;
 }
 
-export const newUserState: StoredUserState = Object.freeze({
+export const initialUserState: StoredUserState = Object.freeze({
   isOn: false,
   noPassword: false,
   passwords: [],
@@ -104,20 +104,20 @@ export class UserPermissions {
   readonly isUnrestricted: boolean;
   /**
    * True if the user has no restrictions, apart from rules that had no effect in earlier CronosDB
-   * versions. See isOrWasNoOpRule().
+   * versions. See isNoOpRuleInAnyVersion().
    */
   readonly isAdministrator: boolean;
   readonly roles: RolePermissions;
   /** The user's root rules, followed by the selectors. */
-  readonly #sets: readonly RuleSet[];
+  readonly #sets: readonly CompiledAclRules[];
 
   constructor(state: StoredUserState) {
     this.state = state;
-    this.#sets = ruleSetsOf(state).map((rules) => new RuleSet(rules));
+    this.#sets = ruleSetsOf(state).map((rules) => new CompiledAclRules(rules));
     this.roles = new RolePermissions(state.roles ?? []);
     const everywhere = state.namespaces.includes("*") ? this.#sets : [];
     this.isUnrestricted = everywhere.some((set) => set.allowsAll(isNoOpRule));
-    this.isAdministrator = everywhere.some((set) => set.allowsAll(isOrWasNoOpRule));
+    this.isAdministrator = everywhere.some((set) => set.allowsAll(isNoOpRuleInAnyVersion));
   }
 
   /**
@@ -190,7 +190,7 @@ export class UserPermissions {
   }
 
   /** Returns the rule sets whose key patterns apply to a command that is already authorized. */
-  #setsFor(command: RequestedCommand): readonly RuleSet[] {
+  #setsFor(command: RequestedCommand): readonly CompiledAclRules[] {
     // Use the roles' rule sets, which cover all keys: for a user without namespace rules, only a
     // role can have allowed the command.
     if (this.state.namespaces.length === 0 && this.state.roles) return this.roles.setsFor(command);

@@ -12,7 +12,7 @@ const EXAMPLES_MAX = 64;
  * Returns binary strings: for each rule set, one name per key access mode and one channel name. The
  * result is never empty.
  */
-export function samplePermittedNames({ state }: UserPermissions): readonly string[] {
+export function samplePermittedKeysAndChannels({ state }: UserPermissions): readonly string[] {
   const patterns = ruleSetsOf(state).flatMap(({ keys, channels }) => [
     keys.find(({ read, write }) => read && write)?.pattern,
     keys.find(({ read, write }) => read && !write)?.pattern,

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyAccessesOfCommand } from "./key-use.ts";
-import type { KeyAccessCommand } from "./key-use.ts";
+import type { CommandAccessTraits } from "./key-use.ts";
 
 /** The result shows the read (R) and write (W) access to each of three keys. */
-const commands: readonly (readonly [command: KeyAccessCommand, uses: string])[] = [
+const commands: readonly (readonly [command: CommandAccessTraits, uses: string])[] = [
   [{ name: "mget", writes: false }, "R R R"],
   [{ name: "del", writes: true }, "W W W"],
   [{ name: "set", writes: true }, "W W W"],

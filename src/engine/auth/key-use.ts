@@ -12,7 +12,7 @@ export interface RequestedKeyAccess {
 }
 
 /** A command's ACL name ("get", "memory|usage") and the options that affect its key access. */
-export interface KeyAccessCommand {
+export interface CommandAccessTraits {
   readonly name: string;
   /** True if the command can modify keys. */
   readonly writes: boolean;
@@ -70,7 +70,7 @@ const useByPosition: ReadonlyMap<string, readonly [first: Use, others: Use]> = n
 ]);
 
 export function keyAccessesOfCommand(
-  command: KeyAccessCommand,
+  command: CommandAccessTraits,
   keys: readonly Key[],
 ): readonly RequestedKeyAccess[] {
   if (command.name === "sort") {
@@ -81,7 +81,7 @@ export function keyAccessesOfCommand(
   return keys.map((key, at) => ({ key, ...(at === 0 ? first : others) }));
 }
 
-function usualUse({ name, writes, getsOld = false, getsOnly = false }: KeyAccessCommand): Use {
+function usualUse({ name, writes, getsOld = false, getsOnly = false }: CommandAccessTraits): Use {
   if (metadataCommands.has(name)) return neither;
   if (name === "eval" || name === "evalsha" || name === "fcall") return both;
   if (!writes || getsOnly) return read;

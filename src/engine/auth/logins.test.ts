@@ -4,17 +4,19 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { LOGIN_TTL_MS, loginPrefix, LOGINS_PER_USER_MAX } from "./logins.ts";
-import { Users } from "./users.ts";
+import { LOGIN_TTL_MS, loginSessionKeyPrefix, LOGINS_PER_USER_MAX } from "./logins.ts";
+import { UserStore } from "./users.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
 async function open() {
   const { shard, clock, log } = await openTestShard();
-  const start = (): Users => new Users(shard, new RealRandom(), clock);
+  const start = (): UserStore => new UserStore(shard, new RealRandom(), clock);
   const users = start();
   await users.change("ann", ["on", "nopass"], names);
-  const rows = () => [...shard.tip.range(loginPrefix, keyAfterPrefix(loginPrefix))];
+  const rows = () => [
+    ...shard.tip.range(loginSessionKeyPrefix, keyAfterPrefix(loginSessionKeyPrefix)),
+  ];
   return { clock, log, users, start, rows };
 }
 

@@ -20,7 +20,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredUserState } from "./access.ts";
 
-export const loginPrefix: Key = "O\x01";
+export const loginSessionKeyPrefix: Key = "O\x01";
 export const LOGIN_TTL_MS = 24 * 3_600_000;
 /** The limits on logins per user and in total. The oldest logins are evicted first. */
 export const LOGINS_PER_USER_MAX = 100;
@@ -69,10 +69,10 @@ export class LoginSessionStore {
     const { random, clock, passwordsOf } = this.#parts;
     const parts = [Buffer.from(user, "latin1"), Buffer.from(random.bytes(SECRET_BYTES))];
     const token = parts.map((bytes) => bytes.toString("base64url")).join(".");
-    const stamp = stampOf(token, passwordsOf(user) ?? "");
+    const fingerprint = passwordFingerprint(token, passwordsOf(user) ?? "");
     const login = { user, expiresAt: clock.now() + LOGIN_TTL_MS, origin };
     const ended = this.#keysToEvict(user).map((key) => [key, undefined] as const);
-    await this.#write([...ended, [keyOf(token), { ...login, stamp }]]);
+    await this.#write([...ended, [keyOf(token), { ...login, stamp: fingerprint }]]);
     return { ...login, token };
   }
 
@@ -86,7 +86,8 @@ export class LoginSessionStore {
     if (row === undefined || row.expiresAt <= clock.now()) return undefined;
     const { stamp, ...login } = row;
     const passwords = passwordsOf(row.user);
-    if (passwords === undefined || stampOf(token, passwords) !== stamp) return undefined;
+    if (passwords === undefined || passwordFingerprint(token, passwords) !== stamp)
+      return undefined;
     return { ...login, token };
   }
 
@@ -117,7 +118,7 @@ export class LoginSessionStore {
 
   #all(): (readonly [Key, LoginRow])[] {
     const all = new Map<Key, LoginRow | undefined>();
-    for (const [key, value] of this.#parts.shard.tip.range(loginPrefix, loginsEnd)) {
+    for (const [key, value] of this.#parts.shard.tip.range(loginSessionKeyPrefix, loginsEnd)) {
       all.set(key, decodeJsonRowValue<LoginRow>(value));
     }
     return [...new Map([...all, ...this.#unstored])].flatMap(([key, row]) => {
@@ -152,7 +153,7 @@ export class LoginSessionStore {
   }
 }
 
-const loginsEnd = keyAfterPrefix(loginPrefix);
+const loginsEnd = keyAfterPrefix(loginSessionKeyPrefix);
 
 /**
  * Returns true if the two states differ in their passwords or in whether a password is required.
@@ -162,9 +163,9 @@ export function passwordsDiffer(a: StoredUserState, b: StoredUserState): boolean
 }
 
 function keyOf(token: string): Key {
-  return loginPrefix + keyFromBytes(hash("sha256", token, "buffer"));
+  return loginSessionKeyPrefix + keyFromBytes(hash("sha256", token, "buffer"));
 }
 
-function stampOf(token: string, passwords: string): string {
+function passwordFingerprint(token: string, passwords: string): string {
   return createHmac("sha256", token).update(passwords).digest("base64url");
 }

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UserPermissions, newUserState } from "./access.ts";
+import { UserPermissions, initialUserState } from "./access.ts";
 import { consumerAccessRequests } from "../operations/guarded-events.ts";
 import { hasLostPermission, keepsAllPermissions } from "./lost-permissions.ts";
-import { applyRule, joinSelectors } from "./rules.ts";
+import { applyAclRule, joinAclSelectorArguments } from "./rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
 function change(before: string, more: string) {
-  const apply = (state: typeof newUserState, rules: string): typeof newUserState => {
-    const joined = joinSelectors(rules.split(" "));
-    return joined.reduce((each, rule) => applyRule(each, rule, names), state);
+  const apply = (state: typeof initialUserState, rules: string): typeof initialUserState => {
+    const joined = joinAclSelectorArguments(rules.split(" "));
+    return joined.reduce((each, rule) => applyAclRule(each, rule, names), state);
   };
-  const old = apply(newUserState, before);
+  const old = apply(initialUserState, before);
   const access = new UserPermissions(apply(old, more));
   return { account: { name: "bob", access, refused: () => {} }, isDeleted: false, before: old };
 }

@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UserPermissions, newUserState } from "./access.ts";
-import { homeNamespace, namespacePermissions, permittedNamespaces } from "./namespace-access.ts";
+import { UserPermissions, initialUserState } from "./access.ts";
+import {
+  homeNamespace,
+  namespaceCommandPermissions,
+  permittedNamespaces,
+} from "./namespace-access.ts";
 
 const below = (path: string): readonly string[] => [`${path}.x`, `${path}.x.y`];
 
-test("namespacePermissions: changing a namespace requires access to all its descendants", () => {
+test("namespaceCommandPermissions: changing a namespace requires access to all its descendants", () => {
   const rows = [
     ["create", ["a"], ["a"]],
     ["remove", ["a"], ["a", "a.x", "a.x.y"]],
@@ -18,14 +22,14 @@ test("namespacePermissions: changing a namespace requires access to all its desc
     ["list", ["a"], []],
   ] as const;
   for (const [word, paths, expected] of rows) {
-    const needs = namespacePermissions(word, paths, below);
+    const needs = namespaceCommandPermissions(word, paths, below);
     assert.deepEqual([...needs.namespaces, ...(needs.below ?? [])], expected, word);
     assert.equal(needs.listed, word === "list" ? paths[0] : undefined);
   }
 });
 
 test("permittedNamespaces omits namespaces that the user may not access", () => {
-  const access = new UserPermissions({ ...newUserState, namespaces: ["a", "b.c", "\xc3\xbc"] });
+  const access = new UserPermissions({ ...initialUserState, namespaces: ["a", "b.c", "\xc3\xbc"] });
   assert.deepEqual(permittedNamespaces(["a", "b", "\u00fc"], undefined, access), ["a", "\u00fc"]);
   assert.deepEqual(permittedNamespaces(["a", "c"], "b", access), ["c"]);
   assert.deepEqual(permittedNamespaces(["a", "b"], undefined, undefined), ["a", "b"]);
@@ -33,6 +37,9 @@ test("permittedNamespaces omits namespaces that the user may not access", () => 
 
 test("homeNamespace defaults to global and is decoded as UTF-8", () => {
   assert.equal(homeNamespace(undefined), "global");
-  assert.equal(homeNamespace(new UserPermissions(newUserState)), "global");
-  assert.equal(homeNamespace(new UserPermissions({ ...newUserState, home: "\xc3\xbc" })), "\u00fc");
+  assert.equal(homeNamespace(new UserPermissions(initialUserState)), "global");
+  assert.equal(
+    homeNamespace(new UserPermissions({ ...initialUserState, home: "\xc3\xbc" })),
+    "\u00fc",
+  );
 });

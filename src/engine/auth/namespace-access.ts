@@ -10,7 +10,7 @@ import { toBinaryString } from "./binary.ts";
 /** Returns the full names of a namespace's descendants, including removed ones. */
 export type ListDescendantNamespaces = (path: string) => Iterable<string>;
 
-type Needs = Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules">;
+type RequiredPermissions = Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules">;
 
 /** The read-only subcommands. They count as reads, but write-only users need them too. */
 const readOnlySubcommands: ReadonlySet<string> = new Set(["use", "current", "exists", "list"]);
@@ -19,11 +19,11 @@ const readOnlySubcommands: ReadonlySet<string> = new Set(["use", "current", "exi
  * Returns the permissions that a NAMESPACE subcommand requires. `paths` are ordinary strings, not
  * binary.
  */
-export function namespacePermissions(
+export function namespaceCommandPermissions(
   word: string,
   paths: readonly string[],
   namesBelow: ListDescendantNamespaces,
-): Needs {
+): RequiredPermissions {
   const [from, to] = paths;
   const namespaces = paths.map(toBinaryString);
   if (readOnlySubcommands.has(word)) {

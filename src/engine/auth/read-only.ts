@@ -21,7 +21,7 @@ const readOnlyCommands = new RegExp(
   ].join("|")})$`,
 );
 
-export class ReadOnlyAccess extends UserPermissions {
+export class ReadOnlyPermissions extends UserPermissions {
   override readonly isUnrestricted = false;
 
   override denial(request: AccessRequest): AccessDenial | undefined {
@@ -39,11 +39,12 @@ const readers = new WeakMap<Account, Account>();
 export function readOnlyAccount(account: Account): Account {
   const known = readers.get(account);
   if (known !== undefined) return known;
-  let access = new ReadOnlyAccess(account.access.state);
+  let access = new ReadOnlyPermissions(account.access.state);
   const reader: Account = {
     name: account.name,
     get access() {
-      if (access.state !== account.access.state) access = new ReadOnlyAccess(account.access.state);
+      if (access.state !== account.access.state)
+        access = new ReadOnlyPermissions(account.access.state);
       return access;
     },
     refused: (denial) => account.refused(denial),

@@ -4,10 +4,10 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { accountForHeader, authenticateHeader, userNameInHeader } from "./request-auth.ts";
 import { encodeLoginHeader } from "./login-header.ts";
-import { Users } from "./users.ts";
+import { UserStore } from "./users.ts";
 
 test("a login authenticates its user until it ends, and its token is not a password", async () => {
-  const users = new Users((await openTestShard()).shard, new RealRandom());
+  const users = new UserStore((await openTestShard()).shard, new RealRandom());
   users.requirePassword("secret");
   const { token } = await users.logins.begin("default", undefined);
   assert.equal(userNameInHeader(encodeLoginHeader(token)), "default");

@@ -7,8 +7,8 @@ import { CronosError } from "../../base/errors.ts";
 import { deniedResourceKind } from "./access-request.ts";
 import type { AccessRequest, AccessDenial } from "./access-request.ts";
 import { loginTokenFromHeader, userOfToken } from "./login-header.ts";
-import { defaultUser } from "./users.ts";
-import type { Account, Users } from "./users.ts";
+import { defaultUserName } from "./users.ts";
+import type { Account, UserStore } from "./users.ts";
 
 /** Parses a Basic `authorization` header. Returns undefined if it is malformed. */
 function credentialsIn(header: string): { name: string; password: string } | undefined {
@@ -23,15 +23,15 @@ function credentialsIn(header: string): { name: string; password: string } | und
 export function userNameInHeader(header: string | undefined): string {
   const token = loginTokenFromHeader(header);
   if (token !== undefined) return userOfToken(token);
-  return header === undefined ? defaultUser : (credentialsIn(header)?.name ?? "");
+  return header === undefined ? defaultUserName : (credentialsIn(header)?.name ?? "");
 }
 
 /**
  * Verifies the header's password and caches the result. Await this before calling
  * accountForHeader().
  */
-export function verifyHeader(
-  users: Users,
+export function preverifyHeaderPassword(
+  users: UserStore,
   header: string | undefined,
   client: string,
 ): Promise<void> | undefined {
@@ -40,7 +40,10 @@ export function verifyHeader(
 }
 
 /** Returns the account for an `authorization` header, or undefined if authentication fails. */
-export function accountForHeader(users: Users, header: string | undefined): Account | undefined {
+export function accountForHeader(
+  users: UserStore,
+  header: string | undefined,
+): Account | undefined {
   if (header === undefined) {
     const { isOn, noPassword } = users.default.access.state;
     return isOn && noPassword ? users.default : undefined;
@@ -55,7 +58,7 @@ export function accountForHeader(users: Users, header: string | undefined): Acco
  * Returns the account for an `authorization` header, or throws UNAUTHENTICATED. `client` is the
  * address that is logged on failure.
  */
-export function authenticateHeader(users: Users, header?: string, client?: string): Account {
+export function authenticateHeader(users: UserStore, header?: string, client?: string): Account {
   const account = accountForHeader(users, header);
   if (account !== undefined) return account;
   if (header === undefined) {
@@ -82,10 +85,10 @@ export function throwAccessDenied(account: Account, denial: AccessDenial, kind: 
   account.refused(denial);
   const { reason, object, hint } = denial;
   const text = (latin1: string): string => Buffer.from(latin1, "latin1").toString("utf8");
-  const way = hint === undefined ? "" : `: ${text(hint)}`;
+  const advice = hint === undefined ? "" : `: ${text(hint)}`;
   throw new CronosError(
     "PERMISSION_DENIED",
-    `User ${text(account.name)} may not use ${kind} ${text(object)}${way}`,
+    `User ${text(account.name)} may not use ${kind} ${text(object)}${advice}`,
     { details: { reason } },
   );
 }

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { commandAccessRequest } from "./access-request.ts";
-import { UserPermissions, newUserState } from "./access.ts";
-import { applyRule, describeAccess } from "./rules.ts";
+import { UserPermissions, initialUserState } from "./access.ts";
+import { applyAclRule, formatUserAsAclRules } from "./rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 const userOf = (rules: string) => {
-  return rules.split(" ").reduce((state, rule) => applyRule(state, rule, names), newUserState);
+  return rules
+    .split(" ")
+    .reduce((state, rule) => applyAclRule(state, rule, names), initialUserState);
 };
 
 test("a role applies to its namespace alone, and does not widen the user's own rules", () => {
@@ -33,9 +35,9 @@ test("a role applies to its namespace alone, and does not widen the user's own r
 
 test("roles round-trip through their rule syntax", () => {
   const user = userOf("role:backup@admin role:read@a role:read@a");
-  assert.deepEqual([userOf(describeAccess(user)).roles, user.roles?.length], [user.roles, 2]);
-  assert.equal(applyRule(user, "resetroles", names).roles, undefined);
+  assert.deepEqual([userOf(formatUserAsAclRules(user)).roles, user.roles?.length], [user.roles, 2]);
+  assert.equal(applyAclRule(user, "resetroles", names).roles, undefined);
   for (const rule of ["role:backup@shop", "role:read", "role:nope@a", "(role:read@a)"]) {
-    assert.throws(() => applyRule(user, rule, names), /ACL SETUSER modifier/, rule);
+    assert.throws(() => applyAclRule(user, rule, names), /ACL SETUSER modifier/, rule);
   }
 });

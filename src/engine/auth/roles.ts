@@ -8,7 +8,7 @@
  */
 import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import type { AccessRequest, RequestedCommand } from "./access-request.ts";
-import { RuleSet } from "./rule-set.ts";
+import { CompiledAclRules } from "./rule-set.ts";
 
 export interface Role {
   readonly name: string;
@@ -19,11 +19,11 @@ export interface Role {
 export const ADMIN_DATABASE = "admin";
 
 /** Allows $collStats and $indexStats, but no other aggregations. */
-export const statisticsRule = "+role.statistics";
+export const allowCollectionStatsRule = "+role.statistics";
 /** Allows replica set commands, but no other server information. */
-export const replicaSetRule = "+role.replicaset";
+export const allowReplicaSetCommandsRule = "+role.replicaset";
 /** Allows user management commands, within the limits of protocols/mongo/login/user-admin.ts. */
-export const userManagementRule = "+role.users";
+export const allowUserManagementRule = "+role.users";
 /**
  * The action of renaming a collection into another namespace, where its documents may become
  * readable.
@@ -39,9 +39,9 @@ const catalog = "+namespace|use +bucket.list +bucket.locate +bucket.index|list";
 const schema = `${catalog} +bucket.create +bucket.remove +bucket.purge +bucket.index|create`;
 const read = `-@all +@read ${session} -@admin`;
 const readWrite = `-@all +@read +@write ${session} -@dangerous`;
-const dbAdmin = `${schema} +bucket.index|drop ${statisticsRule} -role.move`;
+const dbAdmin = `${schema} +bucket.index|drop ${allowCollectionStatsRule} -role.move`;
 const userAdmin = "+acl|setuser +acl|deluser +acl|list";
-const monitor = `+info +client|list +bucket.locate ${statisticsRule} -role.validate`;
+const monitor = `+info +client|list +bucket.locate ${allowCollectionStatsRule} -role.validate`;
 const hostManager = "+client|kill";
 const backup = `${catalog} +bucket.query +bucket.count +bucket.aggregate +info -role.validate`;
 
@@ -51,7 +51,7 @@ const databaseRoles: ReadonlyMap<string, string> = new Map([
   ["readWrite", readWrite],
   ["dbAdmin", dbAdmin],
   ["dbOwner", "+@all -@admin"],
-  ["userAdmin", userManagementRule],
+  ["userAdmin", allowUserManagementRule],
   ["enableSharding", "-@all"],
 ]);
 
@@ -70,7 +70,7 @@ const globalRoles: ReadonlyMap<string, string> = new Map([
 
 /** Roles that apply to the server and do not allow listing databases. */
 const serverRoles: ReadonlyMap<string, string> = new Map([
-  ["clusterManager", replicaSetRule],
+  ["clusterManager", allowReplicaSetCommandsRule],
   ["hostManager", hostManager],
   ["directShardOperations", "-@all"],
 ]);
@@ -91,7 +91,7 @@ export function commandsOfRole(name: string): readonly string[] {
 }
 
 const allKeys = [{ pattern: "*", read: true, write: true }];
-const sessionRules = new RuleSet({
+const sessionRules = new CompiledAclRules({
   commands: `${session} -@admin -@dangerous`.split(" "),
   keys: [],
   channels: [],
@@ -101,7 +101,7 @@ const sessionRules = new RuleSet({
 export class RolePermissions {
   readonly #roles: readonly Role[];
   /** Each role's rules and the namespace that they apply to. Undefined means all namespaces. */
-  readonly #sets: readonly (readonly [RuleSet, string | undefined])[];
+  readonly #sets: readonly (readonly [CompiledAclRules, string | undefined])[];
 
   constructor(roles: readonly Role[]) {
     this.#roles = roles;
@@ -109,7 +109,11 @@ export class RolePermissions {
       // As in MongoDB, a userAdmin of the "admin" database can grant any role.
       const acts =
         name === "userAdmin" && database === ADMIN_DATABASE ? "userAdminAnyDatabase" : name;
-      const rules = new RuleSet({ commands: commandsOfRole(acts), keys: allKeys, channels: [] });
+      const rules = new CompiledAclRules({
+        commands: commandsOfRole(acts),
+        keys: allKeys,
+        channels: [],
+      });
       // Do not restrict userAdmin to its database: users belong to the server, so requests about
       // them name no namespace.
       const isLocal = databaseRoles.has(name) && name !== "userAdmin";
@@ -140,7 +144,7 @@ export class RolePermissions {
   }
 
   /** Returns the rule sets that allow the command in at least one namespace. */
-  setsFor(command: RequestedCommand): readonly RuleSet[] {
+  setsFor(command: RequestedCommand): readonly CompiledAclRules[] {
     return this.#sets.map(([set]) => set).filter((set) => set.mayRun(command));
   }
 }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RuleSet } from "./rule-set.ts";
+import { CompiledAclRules } from "./rule-set.ts";
 
 const get = { command: "get", categories: ["read"] };
 
-function setOf(commands: string): RuleSet {
-  return new RuleSet({ commands: commands.split(" "), keys: [], channels: [] });
+function setOf(commands: string): CompiledAclRules {
+  return new CompiledAclRules({ commands: commands.split(" "), keys: [], channels: [] });
 }
 
-test("RuleSet.mayRun: a first-argument rule applies until a rule for the command follows", () => {
+test("CompiledAclRules.mayRun: a first-argument rule applies until a rule for the command follows", () => {
   const cases = [
     ["-@all +get|a", "A", true],
     ["-@all +get|a", "b", false],
@@ -23,7 +23,7 @@ test("RuleSet.mayRun: a first-argument rule applies until a rule for the command
   }
 });
 
-test("RuleSet.mayRun: the first key stands in for a missing first argument", () => {
+test("CompiledAclRules.mayRun: the first key stands in for a missing first argument", () => {
   const set = setOf("-@all +get|a");
   const asked = ["a", "b", "a"].map((key) => {
     return set.mayRun({ ...get, uses: [{ key, reads: true, writes: false }] });

@@ -37,7 +37,7 @@ interface CommandDecision {
   readonly firstArguments: readonly string[];
 }
 
-export class RuleSet {
+export class CompiledAclRules {
   readonly #commands: readonly string[];
   readonly #channels: readonly string[];
   /** The key rules, merged to one per pattern. Earlier versions stored "%R~a %W~a" as two rules. */

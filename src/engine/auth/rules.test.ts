@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newUserState } from "./access.ts";
-import { applyRule, describeAccess, joinSelectors, passwordInRule, passwordHash } from "./rules.ts";
+import { initialUserState } from "./access.ts";
+import {
+  applyAclRule,
+  formatUserAsAclRules,
+  joinAclSelectorArguments,
+  passwordInRule,
+  passwordHash,
+} from "./rules.ts";
 
 const names = {
   isCommand: (name: string) => ["get", "set", "config", "config|get"].includes(name),
@@ -10,13 +16,13 @@ const names = {
 };
 
 function stateOf(rules: string) {
-  const joined = joinSelectors(rules.split(" "));
-  return joined.reduce((state, rule) => applyRule(state, rule, names), newUserState);
+  const joined = joinAclSelectorArguments(rules.split(" "));
+  return joined.reduce((state, rule) => applyAclRule(state, rule, names), initialUserState);
 }
 
 const stored = `$scrypt$ln=14,r=8,p=1$${"s".repeat(22)}$${"h".repeat(43)}`;
 
-test("applyRule: passwords are added and removed by plain text or by hash", () => {
+test("applyAclRule: passwords are added and removed by plain text or by hash", () => {
   const hash = passwordHash("secret");
   assert.equal(hash, "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b");
   assert.deepEqual(stateOf(">secret >other <other").passwords, [hash]);
@@ -31,7 +37,7 @@ test("applyRule: passwords are added and removed by plain text or by hash", () =
   ]);
 });
 
-test("applyRule explains an invalid rule without revealing a password", () => {
+test("applyAclRule explains an invalid rule without revealing a password", () => {
   const fault = (rule: string, text: RegExp) => assert.throws(() => stateOf(rule), text);
   fault("+nothing", /modifier '\+nothing': Unknown command or category name in ACL/);
   fault("+@nothing", /modifier '\+@nothing': Unknown command/);
@@ -46,13 +52,13 @@ test("applyRule explains an invalid rule without revealing a password", () => {
   );
 });
 
-test("applyRule: a user has at most one home namespace", () => {
+test("applyAclRule: a user has at most one home namespace", () => {
   assert.equal(stateOf("home:a home:b").home, "b");
   assert.ok(!("home" in stateOf("home:a resethome")));
   assert.ok(!("home" in stateOf("home:a reset")));
 });
 
-test("describeAccess: its rules reproduce the user when applied to a new user", () => {
+test("formatUserAsAclRules: its rules reproduce the user when applied to a new user", () => {
   for (const rules of [
     "on nopass allkeys allchannels allcommands allnamespaces",
     `on >a #${stored} ~x* %R~y %W~z &c ns:n +@read -get +config|get`,
@@ -61,11 +67,11 @@ test("describeAccess: its rules reproduce the user when applied to a new user", 
     "on +get|a () (+@all -get ~* &*) (%R~a\xa0b &c +set)",
   ]) {
     const state = stateOf(rules);
-    assert.deepEqual(stateOf(describeAccess(state)), state);
+    assert.deepEqual(stateOf(formatUserAsAclRules(state)), state);
   }
 });
 
-test("applyRule removes redundant rules", () => {
+test("applyAclRule removes redundant rules", () => {
   const isWithin = (name: string, category: string) => `${name} ${category}` === "get read";
   const known = { ...names, isWithin };
   const cases = [
@@ -87,35 +93,35 @@ test("applyRule removes redundant rules", () => {
   for (const [rules, expected] of cases) {
     const state = rules
       .split(" ")
-      .reduce((each, rule) => applyRule(each, rule, known), newUserState);
+      .reduce((each, rule) => applyAclRule(each, rule, known), initialUserState);
     assert.equal(state.commands.join(" "), expected, rules);
   }
 });
 
-test("applyRule: rules for the same key pattern are merged", () => {
+test("applyAclRule: rules for the same key pattern are merged", () => {
   assert.deepEqual(stateOf("%R~a* %W~a*"), stateOf("~a*"));
   assert.deepEqual(stateOf("%W~* %R~*"), stateOf("~*"));
   assert.deepEqual(stateOf("~a* %R~a*"), stateOf("~a*"));
 });
 
-test("applyRule accepts what Redis writes in ACL LIST", () => {
+test("applyAclRule accepts what Redis writes in ACL LIST", () => {
   for (const word of ["sanitize-payload", "skip-sanitize-payload", "clearselectors"]) {
     assert.deepEqual(stateOf(`on ${word} ~a`), stateOf("on ~a"));
   }
 });
 
-test("applyRule: selectors start with no permissions and remain until cleared", () => {
+test("applyAclRule: selectors start with no permissions and remain until cleared", () => {
   const nothing = { commands: ["-@all"], keys: [], channels: [] };
   assert.deepEqual(stateOf("+@all ~* &* ( ) nocommands resetkeys").selectors, [nothing]);
   assert.deepEqual(stateOf("(\t+get  &a ) ()").selectors, [
     { commands: ["-@all", "+get"], keys: [], channels: ["a"] },
     nothing,
   ]);
-  assert.deepEqual(stateOf("(+get) clearselectors"), newUserState);
-  assert.deepEqual(stateOf("(+get) reset"), newUserState);
+  assert.deepEqual(stateOf("(+get) clearselectors"), initialUserState);
+  assert.deepEqual(stateOf("(+get) reset"), initialUserState);
 });
 
-test("applyRule refuses bad selectors and first arguments, and shows no password", () => {
+test("applyAclRule refuses bad selectors and first arguments, and shows no password", () => {
   const cases = [
     ["(+get ~a", /Unmatched parenthesis in acl selector starting at '\(\+get'\.$/],
     ["(>secret", /starting at '\(>\.\.\.'\.$/],

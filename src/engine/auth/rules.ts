@@ -8,7 +8,7 @@ import { parsePath } from "../../models/namespaces/namespace-path.ts";
 import type { StoredUserState } from "./access.ts";
 import {
   unrestrictedUserState,
-  newUserState,
+  initialUserState,
   ruleSetsOf,
   withoutSelectors,
   withRoles,
@@ -29,7 +29,7 @@ const blanks = /[\t-\r ]+/;
 /** The keyword rules for commands, keys and channels, and the state that each one sets. */
 const setWords = new Map<string, Partial<AclRules>>([
   ["allcommands", { commands: unrestrictedUserState.commands }],
-  ["nocommands", { commands: newUserState.commands }],
+  ["nocommands", { commands: initialUserState.commands }],
   ["allkeys", { keys: unrestrictedUserState.keys }],
   ["resetkeys", { keys: [] }],
   ["allchannels", { channels: unrestrictedUserState.channels }],
@@ -52,7 +52,7 @@ export interface AclCommandCatalog {
  * Converts the arguments of ACL SETUSER to rules, joining selectors that span several arguments.
  * Throws INVALID_ARGUMENT if a selector is not closed.
  */
-export function joinSelectors(words: readonly string[]): readonly string[] {
+export function joinAclSelectorArguments(words: readonly string[]): readonly string[] {
   const rules: string[] = [];
   let open: string[] = [];
   for (const word of words) {
@@ -72,7 +72,7 @@ export function joinSelectors(words: readonly string[]): readonly string[] {
  * Returns the user's state after applying a rule. Throws INVALID_ARGUMENT with Redis's message if
  * the rule is invalid.
  */
-export function applyRule(
+export function applyAclRule(
   state: StoredUserState,
   rule: string,
   names: AclCommandCatalog,
@@ -83,7 +83,7 @@ export function applyRule(
     checkCount(Math.max(next.passwords.length, next.namespaces.length, next.roles?.length ?? 0));
     return next;
   } catch (error) {
-    if (!(error instanceof RuleFault)) throw error;
+    if (!(error instanceof InvalidAclRuleError)) throw error;
     throw new CronosError(
       "INVALID_ARGUMENT",
       `Error in ACL SETUSER modifier '${redactRule(rule)}': ${error.message}`,
@@ -103,10 +103,10 @@ function checkCounts(sets: readonly AclRules[]): void {
 }
 
 function checkCount(count: number): void {
-  if (count > RULES_MAX) throw new RuleFault(`At most ${RULES_MAX} rules of a kind`);
+  if (count > RULES_MAX) throw new InvalidAclRuleError(`At most ${RULES_MAX} rules of a kind`);
 }
 
-class RuleFault extends Error {}
+class InvalidAclRuleError extends Error {}
 
 function wordRule(state: StoredUserState, word: string): StoredUserState | undefined {
   switch (word) {
@@ -132,7 +132,7 @@ function wordRule(state: StoredUserState, word: string): StoredUserState | undef
     case "resethome":
       return withoutHome(state);
     case "reset":
-      return newUserState;
+      return initialUserState;
     default:
       return undefined;
   }
@@ -181,22 +181,26 @@ function setRule(rules: AclRules, rule: string, names: AclCommandCatalog): Parti
     case "&":
       return { channels: withPattern(rules.channels, rest) };
     default:
-      throw new RuleFault("Syntax error");
+      throw new InvalidAclRuleError("Syntax error");
   }
 }
 
 /** Parses a selector of the form "(rule …)". A selector starts with no permissions. */
 function selectorOf(text: string, names: AclCommandCatalog): AclRules {
-  if (!text.endsWith(")")) throw new RuleFault("Syntax error");
+  if (!text.endsWith(")")) throw new InvalidAclRuleError("Syntax error");
   // Reject quotes and NULs. Redis strips quotes and stops at a NUL, so the same pattern would match
   // different keys here.
   if (/["'\0]/.test(text)) {
-    throw new RuleFault("Syntax error: a selector must have no quotes or null characters");
+    throw new InvalidAclRuleError(
+      "Syntax error: a selector must have no quotes or null characters",
+    );
   }
-  let selector: AclRules = { commands: newUserState.commands, keys: [], channels: [] };
+  let selector: AclRules = { commands: initialUserState.commands, keys: [], channels: [] };
   for (const rule of text.slice(1, -1).split(blanks)) {
     if (/^(?:ns:|home:|(?:all|reset)namespaces$|resethome$)/i.test(rule)) {
-      throw new RuleFault("Syntax error: namespaces belong to the user, not to a selector");
+      throw new InvalidAclRuleError(
+        "Syntax error: namespaces belong to the user, not to a selector",
+      );
     }
     if (rule !== "") selector = { ...selector, ...setRule(selector, rule, names) };
     checkCounts([selector]);
@@ -208,7 +212,7 @@ function selectorOf(text: string, names: AclCommandCatalog): AclRules {
 function roleOf(rule: string): Role {
   const [, name = "", database = ""] = /^role:(\w+)@([^\t-\r .\0]{1,255})$/.exec(rule) ?? [];
   if (roleNamesOf(database).includes(name)) return { name, database };
-  throw new RuleFault("Unknown role: expected a built-in role, as in role:dbAdmin@shop");
+  throw new InvalidAclRuleError("Unknown role: expected a built-in role, as in role:dbAdmin@shop");
 }
 
 export function describeRoles({ roles = [] }: StoredUserState): readonly string[] {
@@ -225,7 +229,7 @@ function checkedHome(name: string): string {
     parsePath(Buffer.from(name, "latin1").toString("utf8"));
     return name;
   } catch (error) {
-    throw new RuleFault(toCronosError(error).message);
+    throw new InvalidAclRuleError(toCronosError(error).message);
   }
 }
 
@@ -253,7 +257,7 @@ export function passwordInRule(rule: string): SuppliedPassword | undefined {
 
 function checkedHash(hash: string): string {
   if (/^[0-9a-f]{64}$/.test(hash) || isStoredPassword(hash)) return hash;
-  throw new RuleFault(
+  throw new InvalidAclRuleError(
     "The password hash must be exactly 64 characters and contain only lowercase hexadecimal " +
       "characters",
   );
@@ -266,7 +270,9 @@ function withPassword(state: StoredUserState, hash: string): StoredUserState {
 
 function withoutPassword(state: StoredUserState, hash: string): StoredUserState {
   if (!state.passwords.includes(hash)) {
-    throw new RuleFault("The password you are trying to remove from the user does not exist");
+    throw new InvalidAclRuleError(
+      "The password you are trying to remove from the user does not exist",
+    );
   }
   return { ...state, passwords: state.passwords.filter((each) => each !== hash) };
 }
@@ -303,13 +309,13 @@ function withCommand(
 function checkFirstArgument(rule: string, names: AclCommandCatalog): void {
   const [command = "", word, more] = rule.slice(1).split("|", 3);
   if (more !== undefined && names.isCommand(`${command}|${word}`)) {
-    throw new RuleFault("Allowing first-arg of a subcommand is not supported");
+    throw new InvalidAclRuleError("Allowing first-arg of a subcommand is not supported");
   }
   const isForArgument = rule.startsWith("+") && word !== undefined && more === undefined;
   if (!isForArgument || names.takesFirstArgument?.(command) !== true) {
-    throw new RuleFault("Unknown command or category name in ACL");
+    throw new InvalidAclRuleError("Unknown command or category name in ACL");
   }
-  if (word === "" || blanks.test(word)) throw new RuleFault("Syntax error");
+  if (word === "" || blanks.test(word)) throw new InvalidAclRuleError("Syntax error");
 }
 
 /**
@@ -317,14 +323,14 @@ function checkFirstArgument(rule: string, names: AclCommandCatalog): void {
  */
 function keyRule(text: string): KeyRule {
   const [, modes = "", pattern = ""] = /^([RW]{1,2})(?:~([^]*))?$/i.exec(text) ?? [];
-  if (modes === "") throw new RuleFault("Syntax error");
+  if (modes === "") throw new InvalidAclRuleError("Syntax error");
   return { pattern, read: /r/i.test(modes), write: /w/i.test(modes) };
 }
 
 function withKeys(rules: readonly KeyRule[], rule: KeyRule): readonly KeyRule[] {
   if (isForAllKeys(rule)) return unrestrictedUserState.keys;
   if (rules.some(isForAllKeys)) {
-    throw new RuleFault(
+    throw new InvalidAclRuleError(
       "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not " +
         "have any effect. Try 'resetkeys' to start with an empty list of patterns",
     );
@@ -336,7 +342,7 @@ function withKeys(rules: readonly KeyRule[], rule: KeyRule): readonly KeyRule[] 
 function withPattern(patterns: readonly string[], pattern: string): readonly string[] {
   if (pattern === "*") return ["*"];
   if (patterns.includes("*")) {
-    throw new RuleFault("Adding a pattern after the * pattern does not have any effect");
+    throw new InvalidAclRuleError("Adding a pattern after the * pattern does not have any effect");
   }
   return [...patterns.filter((each) => each !== pattern), pattern];
 }
@@ -348,7 +354,7 @@ export function describeKeyRule({ pattern, read, write }: KeyRule): string {
 }
 
 /** Formats a user's state as the rules that reproduce it when applied to a new user. */
-export function describeAccess(state: StoredUserState): string {
+export function formatUserAsAclRules(state: StoredUserState): string {
   const { isOn, noPassword, passwords, commands, namespaces, home, selectors = [] } = state;
   return [
     isOn ? "on" : "off",

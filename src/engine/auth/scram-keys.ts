@@ -64,7 +64,7 @@ export async function makeScramKeys(password: string, salt: string): Promise<str
   return `SCRAM-SHA-256$${SCRAM_ITERATIONS}:${salt}$${stored}:${server}`;
 }
 
-export function readScramKeys(text: string): ScramKeys | undefined {
+export function parseScramKeys(text: string): ScramKeys | undefined {
   const [, salt, stored = "", server = ""] = form.exec(text) ?? [];
   if (salt === undefined) return undefined;
   return {
@@ -75,11 +75,11 @@ export function readScramKeys(text: string): ScramKeys | undefined {
 }
 
 /** Returns the salt of the user's existing keys, or a new random salt if there are none. */
-export function scramSalt(
+export function existingOrNewScramSalt(
   keys: StoredScramKeys,
   random: { bytes(count: number): Uint8Array },
 ): string {
-  const [known] = Object.values(keys).flatMap((text) => readScramKeys(text)?.salt ?? []);
+  const [known] = Object.values(keys).flatMap((text) => parseScramKeys(text)?.salt ?? []);
   return known ?? Buffer.from(random.bytes(SALT_BYTES)).toString("base64");
 }
 

@@ -4,16 +4,20 @@ import { test } from "node:test";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { unrestrictedUserState, newUserState } from "./access.ts";
-import { describeAccess } from "./rules.ts";
+import { unrestrictedUserState, initialUserState } from "./access.ts";
+import { formatUserAsAclRules } from "./rules.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import { isSeriesOnlyUser } from "../series/access/series-users.ts";
-import { Users } from "./users.ts";
+import { UserStore } from "./users.ts";
 import type { Account } from "./users.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-async function login(users: Users, name: string, password: string): Promise<string | undefined> {
+async function login(
+  users: UserStore,
+  name: string,
+  password: string,
+): Promise<string | undefined> {
   await users.verify(name, password, "here");
   return users.authenticate(name, password)?.name;
 }
@@ -23,9 +27,9 @@ function storedUsers(shard: Shard): string {
   return [...shard.tip.range("A", "B")].map(([, value]) => Buffer.from(value).toString()).join("");
 }
 
-test("Users are restored from their stored rows", async () => {
+test("UserStore are restored from their stored rows", async () => {
   const { shard } = await openTestShard();
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   const changes: string[] = [];
   users.onChange(({ account: { name }, isDeleted }) => {
     changes.push(`${isDeleted ? "-" : "+"}${name}`);
@@ -38,7 +42,7 @@ test("Users are restored from their stored rows", async () => {
   assert.equal(await users.delete(["eve", "nobody", "eve"]), 1);
   // Changes to different users run concurrently.
   assert.deepEqual(changes.toSorted(), ["+bob", "+bob", "+eve", "-eve"]);
-  const again = new Users(shard, new SeededRandom(2));
+  const again = new UserStore(shard, new SeededRandom(2));
   assert.deepEqual(
     again.all.map(({ name }) => name),
     ["bob", "default"],
@@ -49,9 +53,9 @@ test("Users are restored from their stored rows", async () => {
   await shard.close();
 });
 
-test("Users.change applies all rules or none, and validates the name", async () => {
+test("UserStore.change applies all rules or none, and validates the name", async () => {
   const { shard } = await openTestShard();
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   await assert.rejects(users.change("bob", ["on", "zzz"], names), /modifier 'zzz'/);
   assert.equal(users.find("bob"), undefined);
   await assert.rejects(users.change("b b", [], names), /Usernames can't contain spaces/);
@@ -59,23 +63,23 @@ test("Users.change applies all rules or none, and validates the name", async () 
   await shard.close();
 });
 
-test("Users.requirePassword sets the default user's only password", async () => {
+test("UserStore.requirePassword sets the default user's only password", async () => {
   const { shard } = await openTestShard();
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   assert.equal(users.authenticate("default", "anything")?.name, "default");
   users.requirePassword("secret");
   assert.equal(users.authenticate("default", "anything"), undefined);
   assert.equal(users.authenticate("default", "secret")?.access.isUnrestricted, true);
   await users.rehashPasswords("default");
-  assert.match(describeAccess(users.default.access.state), /^on #\$scrypt\$/);
+  assert.match(formatUserAsAclRules(users.default.access.state), /^on #\$scrypt\$/);
   assert.equal(users.authenticate("default", "secret"), users.default);
   assert.equal(storedUsers(shard), "");
   await shard.close();
 });
 
-test("Users.requirePassword is not undone by rehashing the previous password", async () => {
+test("UserStore.requirePassword is not undone by rehashing the previous password", async () => {
   const { shard } = await openTestShard();
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   users.requirePassword("old");
   const renewed = users.rehashPasswords("default");
   await new Promise((resolve) => setImmediate(resolve));
@@ -86,12 +90,12 @@ test("Users.requirePassword is not undone by rehashing the previous password", a
   await shard.close();
 });
 
-test("Users: rules identify passwords by plain text or SHA-256, and neither is stored", async () => {
+test("UserStore: rules identify passwords by plain text or SHA-256, and neither is stored", async () => {
   const { shard } = await openTestShard();
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
   await users.change("bob", ["on", ">a", `#${sha256("b")}`, ">c"], names);
-  const again = new Users(shard, new SeededRandom(2));
+  const again = new UserStore(shard, new SeededRandom(2));
   for (const password of ["a", "b", "c"]) assert.equal(await login(again, "bob", password), "bob");
   await again.change("bob", ["<b", `!${sha256("c")}`, ">a"], names);
   for (const password of ["b", "c"]) assert.equal(await login(again, "bob", password), undefined);
@@ -101,20 +105,20 @@ test("Users: rules identify passwords by plain text or SHA-256, and neither is s
   assert.deepEqual(more, []);
   assert.ok(!storedUsers(shard).includes(sha256("a")));
   // The rules that ACL LIST returns create the same user.
-  const rules = describeAccess(again.find("bob")?.access.state ?? newUserState);
+  const rules = formatUserAsAclRules(again.find("bob")?.access.state ?? initialUserState);
   await again.change("copy", rules.split(" "), names);
-  assert.equal(await login(new Users(shard, new SeededRandom(3)), "copy", "a"), "copy");
+  assert.equal(await login(new UserStore(shard, new SeededRandom(3)), "copy", "a"), "copy");
   await shard.close();
 });
 
-test("Users: passwords from earlier versions are rehashed on first use", async () => {
+test("UserStore: passwords from earlier versions are rehashed on first use", async () => {
   const { shard } = await openTestShard();
   const sha256 = createHash("sha256").update("x").digest("hex");
   for (const name of ["bob", "default", "eve"]) {
-    const state = { ...newUserState, isOn: true, passwords: [sha256] };
+    const state = { ...initialUserState, isOn: true, passwords: [sha256] };
     await shard.execute((tx) => tx.put(`A${name}`, Buffer.from(JSON.stringify(state))));
   }
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   assert.equal(await login(users, "bob", "x"), "bob");
   assert.equal(await login(users, "bob", "y"), undefined);
   users.onChange(() => assert.fail("Nobody may do less"));
@@ -126,20 +130,21 @@ test("Users: passwords from earlier versions are rehashed on first use", async (
   );
   // The cached verification is still valid.
   assert.equal(users.authenticate("bob", "x")?.name, "bob");
-  const again = new Users(shard, new SeededRandom(2));
+  const again = new UserStore(shard, new SeededRandom(2));
   for (const name of ["bob", "default", "eve"]) assert.equal(await login(again, name, "x"), name);
   await shard.close();
 });
 
-test("Users: selectors are stored, and are dropped when the rules are replaced", async () => {
+test("UserStore: selectors are stored, and are dropped when the rules are replaced", async () => {
   const { shard } = await openTestShard();
-  await new Users(shard, new SeededRandom(1)).change("bob", ["on", "(+get", "~a)"], names);
-  const users = new Users(shard, new SeededRandom(2));
-  const shown = (): string => describeAccess(users.find("bob")?.access.state ?? newUserState);
-  await users.update("bob", (before = newUserState) => ({ ...before, noPassword: true }));
+  await new UserStore(shard, new SeededRandom(1)).change("bob", ["on", "(+get", "~a)"], names);
+  const users = new UserStore(shard, new SeededRandom(2));
+  const shown = (): string =>
+    formatUserAsAclRules(users.find("bob")?.access.state ?? initialUserState);
+  await users.update("bob", (before = initialUserState) => ({ ...before, noPassword: true }));
   assert.match(shown(), / -@all \(~a resetchannels -@all \+get\)$/);
-  assert.equal(isSeriesOnlyUser(users.find("bob")?.access.state ?? newUserState), false);
-  await users.update("bob", (before = newUserState) => ({
+  assert.equal(isSeriesOnlyUser(users.find("bob")?.access.state ?? initialUserState), false);
+  await users.update("bob", (before = initialUserState) => ({
     ...before,
     commands: ["-@all", "+@read"],
   }));
@@ -148,7 +153,7 @@ test("Users: selectors are stored, and are dropped when the rules are replaced",
   await shard.close();
 });
 
-test("Users: a stored administrator remains one when commands are added", async () => {
+test("UserStore: a stored administrator remains one when commands are added", async () => {
   const { shard } = await openTestShard();
   const later = ["-acl|save", "-acl|load", "-command|getkeysandflags", "-memory|stats"];
   for (const [name, denied] of [
@@ -158,7 +163,7 @@ test("Users: a stored administrator remains one when commands are added", async 
     const row = JSON.stringify({ ...unrestrictedUserState, commands: ["+@all", ...denied] });
     await shard.execute((tx) => tx.put(`A${name}`, Buffer.from(row)));
   }
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   const administrators = users.all.filter((account) => userPrincipal(account).isAdmin);
   assert.deepEqual(
     administrators.map(({ name }) => name),

@@ -23,7 +23,7 @@ import type { StoredUserState } from "./access.ts";
 import {
   UserPermissions,
   unrestrictedUserState,
-  newUserState,
+  initialUserState,
   withoutSelectors,
 } from "./access.ts";
 import { AuditLog } from "./audit-log.ts";
@@ -31,13 +31,13 @@ import { passwordsDiffer, LoginSessionStore } from "./logins.ts";
 import { PasswordVerifier } from "./passwords.ts";
 import type { SuppliedPassword, AclCommandCatalog } from "./rules.ts";
 import {
-  applyRule,
-  joinSelectors,
+  applyAclRule,
+  joinAclSelectorArguments,
   toSuppliedPassword,
   passwordHash,
   passwordInRule,
 } from "./rules.ts";
-import { decoySalt, makeScramKeys, readScramKeys, scramSalt } from "./scram-keys.ts";
+import { decoySalt, makeScramKeys, parseScramKeys, existingOrNewScramSalt } from "./scram-keys.ts";
 import type { ScramKeys } from "./scram-keys.ts";
 import { isStoredPassword } from "./stored-password.ts";
 
@@ -50,7 +50,7 @@ const REHASH_RETRY_MS = 60_000;
 const SECRET_BYTES = 32;
 /** The reserved disk space that a change to a user may use when the disk is full. */
 const RESERVE_BYTES = 64 * 1024;
-export const defaultUser = "default";
+export const defaultUserName = "default";
 
 /** A user and its permissions. The object keeps its identity for as long as the user exists. */
 export interface Account {
@@ -70,7 +70,7 @@ export interface UserChange {
 }
 
 /** The data needed to verify a SCRAM-SHA-256 login. An unknown user gets a plausible fake salt. */
-export interface ScramLogin {
+export interface ScramCredentials {
   readonly salt: string;
   /**
    * The keys of each password. The list is empty if the user is unknown or disabled, or has no
@@ -83,7 +83,7 @@ interface KnownAccount extends Account {
   access: UserPermissions;
 }
 
-export class Users {
+export class UserStore {
   /** The log of denied requests from all protocols. */
   readonly denials = new AccessDenialLog();
   /** The audit log of changes made by operators. */
@@ -130,7 +130,7 @@ export class Users {
     const passwordsOf = (name: string): string | undefined => this.#passwordsOf(name);
     this.logins = new LoginSessionStore({ shard, random, clock: time, passwordsOf });
     this.changes = new AuditLog(shard, time);
-    this.#set(defaultUser, unrestrictedUserState);
+    this.#set(defaultUserName, unrestrictedUserState);
     for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
     shard.attach({ rebuild: (view) => this.reload(view) });
   }
@@ -148,14 +148,14 @@ export class Users {
     for (const [name, found] of stored) {
       const before = this.#accounts.get(name)?.access.state;
       const { noPassword, passwords, scram = {} } = before ?? found;
-      const isGiven = this.#hasConfiguredPassword && name === defaultUser;
+      const isGiven = this.#hasConfiguredPassword && name === defaultUserName;
       const state = isGiven ? { ...found, noPassword, passwords, scram } : found;
       if (JSON.stringify(before) === JSON.stringify(state)) continue;
       const account = this.#set(name, state);
-      this.#notify({ account, isDeleted: false, before: before ?? newUserState });
+      this.#notify({ account, isDeleted: false, before: before ?? initialUserState });
     }
     for (const name of this.#accounts.keys()) {
-      if (!stored.has(name) && name !== defaultUser) this.#remove(name);
+      if (!stored.has(name) && name !== defaultUserName) this.#remove(name);
     }
   }
 
@@ -173,27 +173,27 @@ export class Users {
     this.#isReplica = true;
     this.#hasConfiguredPassword = given !== undefined;
     if (given === undefined || JSON.stringify(given) === JSON.stringify(before)) return;
-    this.#notify({ account: this.#set(defaultUser, given), isDeleted: false, before });
+    this.#notify({ account: this.#set(defaultUserName, given), isDeleted: false, before });
   }
 
   #passwordsOf(name: string): string | undefined {
     const state = this.#accounts.get(name)?.access.state;
     if (state?.isOn !== true) return undefined;
-    const given = name === defaultUser ? this.#configuredHash : undefined;
+    const given = name === defaultUserName ? this.#configuredHash : undefined;
     return given ?? (state.noPassword ? "nopass" : String(state.passwords));
   }
 
   #remove(name: string): void {
-    const before = this.#accounts.get(name)?.access.state ?? newUserState;
+    const before = this.#accounts.get(name)?.access.state ?? initialUserState;
     // Remove all permissions before deleting, because other code may still hold the Account object.
-    const account = this.#set(name, newUserState);
+    const account = this.#set(name, initialUserState);
     this.#accounts.delete(name);
     this.#notify({ account, isDeleted: true, before });
   }
 
   /** The user of clients that have not logged in. */
   get default(): Account {
-    return this.#accounts.get(defaultUser) as Account;
+    return this.#accounts.get(defaultUserName) as Account;
   }
 
   /** All users, sorted by name. */
@@ -250,11 +250,11 @@ export class Users {
   }
 
   /** Returns the salt and keys for a SCRAM login, after waiting for pending changes to the user. */
-  async scramLogin(name: string): Promise<ScramLogin> {
+  async scramLogin(name: string): Promise<ScramCredentials> {
     await this.#changing.get(name);
     const state = this.#accounts.get(name)?.access.state;
     const stored = state?.isOn === true ? Object.values(state.scram ?? {}) : [];
-    const keys = stored.flatMap((text) => readScramKeys(text) ?? []);
+    const keys = stored.flatMap((text) => parseScramKeys(text) ?? []);
     this.#secret ??= Buffer.from(this.#random.bytes(SECRET_BYTES)).toString("hex");
     return { salt: keys[0]?.salt ?? decoySalt(this.#secret, name), keys };
   }
@@ -279,9 +279,9 @@ export class Users {
     this.#configuredPassword = [toSuppliedPassword(password)];
     const isOther =
       this.#configuredHash !== undefined && this.#configuredHash !== passwordHash(password);
-    if (isOther) void this.logins.endAllOf(defaultUser);
+    if (isOther) void this.logins.endAllOf(defaultUserName);
     this.#configuredHash = passwordHash(password);
-    this.#set(defaultUser, {
+    this.#set(defaultUserName, {
       ...state,
       noPassword: false,
       passwords: [passwordHash(password)],
@@ -311,7 +311,7 @@ export class Users {
       noPassword,
       passwords,
     });
-    return this.#update(defaultUser, change, given);
+    return this.#update(defaultUserName, change, given);
   }
 
   /**
@@ -320,9 +320,12 @@ export class Users {
    * too many users.
    */
   async change(name: string, words: readonly string[], names: AclCommandCatalog): Promise<void> {
-    const rules = joinSelectors(words);
+    const rules = joinAclSelectorArguments(words);
     const change = (before: StoredUserState | undefined): StoredUserState => {
-      return rules.reduce((state, rule) => applyRule(state, rule, names), before ?? newUserState);
+      return rules.reduce(
+        (state, rule) => applyAclRule(state, rule, names),
+        before ?? initialUserState,
+      );
     };
     return this.#update(
       name,
@@ -370,8 +373,8 @@ export class Users {
       const state = await this.#withKeys(changed, before, given);
       const account = await (before ? this.#store(name, state) : this.#create(name, state));
       const isOther = shown !== undefined && passwordsDiffer(shown, changed);
-      if (isOther && name === defaultUser) this.#configuredHash = undefined;
-      this.#notify({ account, isDeleted: false, before: before ?? newUserState });
+      if (isOther && name === defaultUserName) this.#configuredHash = undefined;
+      this.#notify({ account, isDeleted: false, before: before ?? initialUserState });
       if (isOther || (before?.isOn === true && !state.isOn)) await this.logins.endAllOf(name);
     });
   }
@@ -384,7 +387,7 @@ export class Users {
     return this.#enqueue([name], async () => {
       const state = this.#accounts.get(name)?.access.state;
       if (state === undefined) return;
-      const isGiven = this.#hasConfiguredPassword && name === defaultUser;
+      const isGiven = this.#hasConfiguredPassword && name === defaultUserName;
       const given =
         password === undefined
           ? isGiven
@@ -427,7 +430,7 @@ export class Users {
   ): Promise<StoredUserState> {
     const passwords = await this.#passwords.store(changed.passwords, before?.passwords ?? []);
     const keys: Record<string, string> = {};
-    const salt = scramSalt(scram, this.#random);
+    const salt = existingOrNewScramSalt(scram, this.#random);
     for (const [at, stored] of passwords.entries()) {
       const text = given.find(({ sha256 }) => sha256 === changed.passwords[at])?.text;
       const own = scram[stored] ?? (text === undefined ? text : await makeScramKeys(text, salt));
@@ -440,7 +443,7 @@ export class Users {
   /** Deletes users. Resolves to the number deleted once the change is durable. */
   delete(names: readonly string[]): Promise<number> {
     return this.#enqueue(names, async () => {
-      if (names.includes(defaultUser)) {
+      if (names.includes(defaultUserName)) {
         throw new CronosError("INVALID_ARGUMENT", "The 'default' user cannot be removed");
       }
       const found = [...new Set(names)].filter((name) => this.#accounts.has(name));

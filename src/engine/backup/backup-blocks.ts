@@ -190,13 +190,13 @@ function decodeContent(kind: number, content: Buffer): BackupBlock | undefined {
  * Layout by offset: 0 index u64, 8 time u64, 16 epoch u32, 20 record crc32 u32, 24 the block's
  * `needed` or `time` u64.
  */
-function encodePosition(position: LogPosition, behind: number): Buffer {
+function encodePosition(position: LogPosition, trailer: number): Buffer {
   const bytes = Buffer.alloc(positionBytes);
   bytes.writeBigUInt64LE(BigInt(position.index), 0);
   bytes.writeBigUInt64LE(BigInt(position.time), 8);
   bytes.writeUInt32LE(position.epoch, 16);
   bytes.writeUInt32LE(position.chain, 20);
-  bytes.writeBigUInt64LE(BigInt(behind), 24);
+  bytes.writeBigUInt64LE(BigInt(trailer), 24);
   return bytes;
 }
 

@@ -16,12 +16,12 @@ import { shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import {
   checkSameShards,
-  incrementalBlocks,
+  incrementalBackupBlocks,
   lastRecordOfShard,
   formatShards,
 } from "./increment.ts";
 import type { BackupEndPosition } from "./increment.ts";
-import { storeFileBlocks } from "./store-blocks.ts";
+import { readStoreFileChunks } from "./store-blocks.ts";
 
 export interface ShardedBackupOptions {
   readonly dataDir: string;
@@ -87,7 +87,7 @@ export async function* shardedBackupBlocks<Log>(
       else {
         yield { kind: "shard", shard };
         const store =
-          logs.remoteStore?.(log) ?? storeFileBlocks(shardDirectory(dataDir, shard), disk);
+          logs.remoteStore?.(log) ?? readStoreFileChunks(shardDirectory(dataDir, shard), disk);
         const { min, max } = yield* store;
         all.push({ log, after: min, needed: max });
       }
@@ -99,7 +99,10 @@ export async function* shardedBackupBlocks<Log>(
     for (const [at, shard] of shards.entries()) {
       const { first, blocks } = await must(cut[at])();
       const end = ends[at];
-      yield* logOfShard(shard, end ? incrementalBlocks(blocks, { first, since: end }) : blocks);
+      yield* logOfShard(
+        shard,
+        end ? incrementalBackupBlocks(blocks, { first, since: end }) : blocks,
+      );
     }
   } finally {
     for (const log of held) await logs.release(log);

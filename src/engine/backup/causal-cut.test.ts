@@ -5,13 +5,13 @@ import { must } from "../../base/assert.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { findCausalCut } from "./causal-cut.ts";
-import type { GrowingLog } from "./causal-cut.ts";
+import type { LogTimestampReader } from "./causal-cut.ts";
 
 /**
  * A log whose records have these times. Each poll reveals a given number of records, and later
  * polls reveal all.
  */
-function logOf(times: readonly number[], ...shown: number[]): GrowingLog {
+function logOf(times: readonly number[], ...shown: number[]): LogTimestampReader {
   return {
     async newest() {
       const index = shown.shift() ?? times.length;
@@ -22,12 +22,12 @@ function logOf(times: readonly number[], ...shown: number[]): GrowingLog {
 }
 
 /** A log that grows by one record on every poll. */
-function busy(time: number): GrowingLog {
+function busy(time: number): LogTimestampReader {
   let index = 0;
   return { newest: async () => ({ index: ++index, time }), timeOf: async () => time };
 }
 
-function cutOf(...logs: GrowingLog[]): Promise<number[]> {
+function cutOf(...logs: LogTimestampReader[]): Promise<number[]> {
   const clock = new SimulatedClock();
   return untilSettled(clock, findCausalCut(logs, clock));
 }
@@ -46,7 +46,7 @@ test("findCausalCut() does not wait for busy logs whose clocks are far behind", 
 
 test("findCausalCut() times out if the timestamps of busy logs do not advance", async () => {
   const clock = new SimulatedClock();
-  const slow = (log: GrowingLog): GrowingLog => {
+  const slow = (log: LogTimestampReader): LogTimestampReader => {
     return { ...log, newest: (time) => sleep(clock, 5_000).then(() => log.newest(time)) };
   };
   const message = /no consistent point in time .* Compare the clocks/;

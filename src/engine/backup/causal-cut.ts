@@ -20,17 +20,17 @@ import { sleep } from "../../ports/sleep.ts";
 const TIMEOUT_MS = 60_000;
 const ROUND_MS = 10;
 
-export interface TimedRecord {
+export interface RecordIndexAndTime {
   readonly index: number;
   readonly time: number;
 }
 
-export interface GrowingLog {
+export interface LogTimestampReader {
   /**
    * Returns the newest record as of this call or later. It may instead return any record newer than
    * `time`.
    */
-  newest(time: number): Promise<TimedRecord>;
+  newest(time: number): Promise<RecordIndexAndTime>;
   timeOf(index: number): Promise<number>;
 }
 
@@ -38,7 +38,10 @@ export interface GrowingLog {
  * Returns the last index to include from each log, which is at least the log's current end. Throws
  * UNAVAILABLE if no cut is found in time.
  */
-export async function findCausalCut(logs: readonly GrowingLog[], clock: Clock): Promise<number[]> {
+export async function findCausalCut(
+  logs: readonly LogTimestampReader[],
+  clock: Clock,
+): Promise<number[]> {
   let cut = await Promise.all(logs.map((log) => log.newest(Infinity)));
   // The newest timestamp that each log added to the cut in the last round.
   let times = cut.map(({ time }) => time);
@@ -58,7 +61,11 @@ export async function findCausalCut(logs: readonly GrowingLog[], clock: Clock): 
 }
 
 /** Binary-searches for the last record, at or after `from`, that is not newer than `time`. */
-async function lastUntil(log: GrowingLog, from: TimedRecord, time: number): Promise<TimedRecord> {
+async function lastUntil(
+  log: LogTimestampReader,
+  from: RecordIndexAndTime,
+  time: number,
+): Promise<RecordIndexAndTime> {
   const newest = await log.newest(time);
   if (newest.index <= from.index) return from;
   if (newest.time <= time) return newest;
@@ -75,6 +82,6 @@ async function lastUntil(log: GrowingLog, from: TimedRecord, time: number): Prom
 
 function stalledTimeError(time: number): CronosError {
   const state = `The shards have no consistent point in time before ${new Date(time).toISOString()}`;
-  const way = "a clock is or was ahead. Compare the clocks of the nodes, and try again";
-  return new CronosError("UNAVAILABLE", `${state}: ${way}`);
+  const advice = "a clock is or was ahead. Compare the clocks of the nodes, and try again";
+  return new CronosError("UNAVAILABLE", `${state}: ${advice}`);
 }

@@ -8,7 +8,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { newUserState } from "../auth/access.ts";
+import { initialUserState } from "../auth/access.ts";
 import type { Engine } from "../engine.ts";
 import { open } from "../open/open.ts";
 import { createBackup } from "./create-backup.ts";
@@ -32,7 +32,7 @@ interface Step {
 }
 
 async function write(db: Engine, at: number, { name, value }: Step): Promise<void> {
-  await db.users.update(`user${at}`, () => newUserState);
+  await db.users.update(`user${at}`, () => initialUserState);
   await db.transact((tx) => {
     tx.keys().set("steps", String(at + 1));
     tx.bucket("documents").deleteMany({ name });

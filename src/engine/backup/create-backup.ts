@@ -14,14 +14,14 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup } from "./encode-backup.ts";
-import { checkSameShards, incrementalBlocks } from "./increment.ts";
+import { checkSameShards, incrementalBackupBlocks } from "./increment.ts";
 import type { BackupEndPosition } from "./increment.ts";
-import { storeFileBlocks } from "./store-blocks.ts";
+import { readStoreFileChunks } from "./store-blocks.ts";
 import { listNonMetaShards, isShardedNode } from "../layout/directories.ts";
-import { logRecordBlocks } from "./record-blocks.ts";
+import { logRecordBackupBlocks } from "./record-blocks.ts";
 import type { BackupDependencies } from "./record-blocks.ts";
-import { localShardBlocks } from "./shard-blocks.ts";
-import { stoppedShardBlocks } from "./stopped-shard-blocks.ts";
+import { localShardBackupBlocks } from "./shard-blocks.ts";
+import { stoppedShardBackupBlocks } from "./stopped-shard-blocks.ts";
 
 export type { BackupDependencies };
 
@@ -45,10 +45,10 @@ export async function createBackup(
   if (further.length > 0 || (await isShardedNode(parts.disk, dataDir))) {
     if (directory === undefined && (await parts.disk.exists(`${dataDir}/node`))) {
       if (since !== undefined) throw withoutLog(dataDir);
-      return encodeBackup(await stoppedShardBlocks(dataDir, parts.disk), "shards");
+      return encodeBackup(await stoppedShardBackupBlocks(dataDir, parts.disk), "shards");
     }
     checkSameShards(further, since);
-    return encodeBackup(localShardBlocks({ dataDir, further, since }, parts), "shards");
+    return encodeBackup(localShardBackupBlocks({ dataDir, further, since }, parts), "shards");
   }
   if (directory !== undefined) {
     checkSameShards(further, since);
@@ -63,8 +63,8 @@ export async function createBackup(
 }
 
 function withoutLog(dataDir: string): CronosError {
-  const way = "use the HTTP address of a running node";
-  const text = `${dataDir} belongs to a node of a cluster and has no log of its own: ${way}`;
+  const advice = "use the HTTP address of a running node";
+  const text = `${dataDir} belongs to a node of a cluster and has no log of its own: ${advice}`;
   return new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
 }
 
@@ -77,14 +77,14 @@ async function* databaseBlocks(
   try {
     await segments.follow();
     if (since === undefined) {
-      const { min, max } = yield* storeFileBlocks(dataDir, parts.disk);
+      const { min, max } = yield* readStoreFileChunks(dataDir, parts.disk);
       return yield* logBlocks(segments, parts, { after: min, needed: max });
     }
     const [first = 0] = segments.indexes;
     // Pass `needed: 0`, so that a log which ends before `since` is reported as a different log
     // rather than a damaged one.
     const blocks = logBlocks(segments, parts, { after: since.index, needed: 0 });
-    yield* incrementalBlocks(blocks, { first, since });
+    yield* incrementalBackupBlocks(blocks, { first, since });
   } finally {
     await segments.close();
   }
@@ -99,7 +99,7 @@ async function* nodeBlocks(
   parts: BackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
   const { position } = await readShutdownPosition(parts.disk, dataDir);
-  const { min, max } = yield* storeFileBlocks(dataDir, parts.disk);
+  const { min, max } = yield* readStoreFileChunks(dataDir, parts.disk);
   // Read the shutdown position again, to detect a node that was started while its files were
   // copied.
   const after = await readShutdownPosition(parts.disk, dataDir);
@@ -119,5 +119,5 @@ async function* logBlocks(
   const time = clock.now();
   const known = (await readLogEnd(disk, segments.directory)) ?? 0;
   const range = { after, needed, target: Math.max(known, needed), untilTime: time };
-  yield { kind: "end", last: yield* logRecordBlocks(segments, clock, range), time };
+  yield { kind: "end", last: yield* logRecordBackupBlocks(segments, clock, range), time };
 }

@@ -10,24 +10,24 @@ import { readRecords } from "../../log/jetstream/read-records.ts";
 import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
-import type { GrowingLog, TimedRecord } from "./causal-cut.ts";
+import type { LogTimestampReader, RecordIndexAndTime } from "./causal-cut.ts";
 import { readLogExtent } from "./node-log-blocks.ts";
 import type { LogExtent } from "./node-log-blocks.ts";
 
 const POLLS = 4;
 const POLL_MS = 25;
 
-export class GrowingStreamLog implements GrowingLog {
+export class StreamLogTimestampReader implements LogTimestampReader {
   readonly #stream: ShardStream;
   readonly #clock: Clock;
   readonly #knownIndex: () => Promise<number>;
   #extent: LogExtent | undefined;
 
-  /** `heard` returns the index of the newest log record that this node knows of. */
-  constructor(stream: ShardStream, clock: Clock, heard: () => Promise<number>) {
+  /** `knownIndex` returns the index of the newest log record that this node knows of. */
+  constructor(stream: ShardStream, clock: Clock, knownIndex: () => Promise<number>) {
     this.#stream = stream;
     this.#clock = clock;
-    this.#knownIndex = heard;
+    this.#knownIndex = knownIndex;
   }
 
   /** The index of the oldest record, as of the last poll. */
@@ -35,13 +35,13 @@ export class GrowingStreamLog implements GrowingLog {
     return this.#extent?.runs?.first ?? 1;
   }
 
-  async newest(time: number): Promise<TimedRecord> {
-    const heard = await this.#knownIndex();
-    for (let looks = 1; ; looks++) {
-      const known = Math.max(heard, this.#extent?.head.index ?? 0);
+  async newest(time: number): Promise<RecordIndexAndTime> {
+    const knownIndex = await this.#knownIndex();
+    for (let polls = 1; ; polls++) {
+      const known = Math.max(knownIndex, this.#extent?.head.index ?? 0);
       this.#extent = await readLogExtent({ stream: this.#stream }, this.#clock, known);
       const { head } = this.#extent;
-      if (head.time > time || looks === POLLS) return head;
+      if (head.time > time || polls === POLLS) return head;
       await sleep(this.#clock, POLL_MS);
     }
   }

@@ -20,7 +20,7 @@ export interface BackupEndPosition extends LastRecord {
  * Throws OUT_OF_RANGE if records after `since` have been trimmed, and INVALID_ARGUMENT if the log
  * does not contain the previous backup's last record.
  */
-export async function* incrementalBlocks(
+export async function* incrementalBackupBlocks(
   blocks: AsyncIterable<BackupBlock>,
   { first, since }: { readonly first: number; readonly since: LastRecord },
 ): AsyncGenerator<BackupBlock, void> {
@@ -67,6 +67,6 @@ function checkContinued(inLog: LastRecord, since: LastRecord): void {
 
 function logTooShort(first: number, { index }: LastRecord): CronosError {
   const state = `it begins with record ${first}, but the previous backup ends with ${index}`;
-  const way = "Make a full backup, and let the server keep more with --log-keep";
-  return new CronosError("OUT_OF_RANGE", `The log lacks the required records: ${state}. ${way}`);
+  const advice = "Make a full backup, and let the server keep more with --log-keep";
+  return new CronosError("OUT_OF_RANGE", `The log lacks the required records: ${state}. ${advice}`);
 }

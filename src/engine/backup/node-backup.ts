@@ -8,12 +8,16 @@
  */
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup, encodeFailedBackup } from "./encode-backup.ts";
-import { checkSameShards, incrementalBlocks } from "./increment.ts";
+import { checkSameShards, incrementalBackupBlocks } from "./increment.ts";
 import type { BackupEndPosition } from "./increment.ts";
-import { readLogExtent, nodeLogBlocks, explainTrimmedLog } from "./node-log-blocks.ts";
-import { nodeShardBlocks } from "./node-shard-blocks.ts";
-import type { NodeBackupDependencies, NodeShard } from "./node-shard-blocks.ts";
-import { storeFileBlocks } from "./store-blocks.ts";
+import {
+  readLogExtent,
+  clusterLogBackupBlocks,
+  explainTrimmedLogError,
+} from "./node-log-blocks.ts";
+import { clusterShardBackupBlocks } from "./node-shard-blocks.ts";
+import type { NodeBackupDependencies, ShardLogRetainer } from "./node-shard-blocks.ts";
+import { readStoreFileChunks } from "./store-blocks.ts";
 
 export type { NodeBackupDependencies };
 
@@ -26,14 +30,17 @@ export async function* createNodeBackup(
   parts: NodeBackupDependencies,
   since?: BackupEndPosition,
 ): AsyncGenerator<Uint8Array, void> {
-  let further: readonly NodeShard[];
+  let further: readonly ShardLogRetainer[];
   try {
     further = (await parts.further?.()) ?? [];
   } catch (error) {
     return yield* encodeFailedBackup(error);
   }
   if (further.length > 0) {
-    return yield* encodeBackup(nodeShardBlocks({ dataDir, further, since }, parts), "shards");
+    return yield* encodeBackup(
+      clusterShardBackupBlocks({ dataDir, further, since }, parts),
+      "shards",
+    );
   }
   yield* encodeBackup(since === undefined ? allBlocks(dataDir, parts) : newerBlocks(parts, since));
 }
@@ -44,12 +51,15 @@ async function* allBlocks(
 ): AsyncGenerator<BackupBlock, void> {
   const log = holdLog();
   try {
-    const { min, max } = yield* storeFileBlocks(dataDir, disk);
+    const { min, max } = yield* readStoreFileChunks(dataDir, disk);
     const needed = Math.max(max, log.wholeFrom);
     const extent = await readLogExtent(log, clock, Math.max(needed, log.newest));
-    yield* nodeLogBlocks({ log, clock, extent }, { after: min, needed, to: extent.head.index });
+    yield* clusterLogBackupBlocks(
+      { log, clock, extent },
+      { after: min, needed, to: extent.head.index },
+    );
   } catch (error) {
-    throw explainTrimmedLog(error);
+    throw explainTrimmedLogError(error);
   } finally {
     log.release();
   }
@@ -66,7 +76,10 @@ async function* newerBlocks(
     const to = extent.head.index;
     const range = { after: Math.min(since.index, to), needed: 0, to };
     const first = extent.runs?.first ?? 1;
-    yield* incrementalBlocks(nodeLogBlocks({ log, clock, extent }, range), { first, since });
+    yield* incrementalBackupBlocks(clusterLogBackupBlocks({ log, clock, extent }, range), {
+      first,
+      since,
+    });
   } finally {
     log.release();
   }

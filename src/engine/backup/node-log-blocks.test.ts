@@ -6,10 +6,10 @@ import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { encodeBackup } from "./encode-backup.ts";
-import { readLogExtent, nodeLogBlocks } from "./node-log-blocks.ts";
+import { readLogExtent, clusterLogBackupBlocks } from "./node-log-blocks.ts";
 import { readBackup } from "./read-backup.ts";
 
-test("nodeLogBlocks() can end at any record, including the one before the stream starts", async () => {
+test("clusterLogBackupBlocks() can end at any record, including the one before the stream starts", async () => {
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
   const stream = new SimulatedStream().connect({ clock, random, faults: noFaults });
@@ -19,7 +19,7 @@ test("nodeLogBlocks() can end at any record, including the one before the stream
   const read = async (after: number, to: number) => {
     const extent = await untilSettled(clock, readLogExtent(log, clock, to));
     const chunks = encodeBackup(
-      nodeLogBlocks({ log, clock, extent }, { after, needed: after, to }),
+      clusterLogBackupBlocks({ log, clock, extent }, { after, needed: after, to }),
     );
     const { bytes, last } = await untilSettled(clock, readBackup({ name: "x", chunks }));
     return { records: bytes / 100, index: last.index, chain: last.chain };

@@ -38,7 +38,7 @@ export async function readLogExtent(
   known: number,
 ): Promise<LogExtent> {
   let problem = "";
-  for (let looks = 0; looks < POLLS_MAX && !stream.isClosed(); looks++) {
+  for (let polls = 0; polls < POLLS_MAX && !stream.isClosed(); polls++) {
     const time = clock.now();
     try {
       const tail = await readTail(stream, clock);
@@ -62,7 +62,7 @@ export async function readLogExtent(
 /**
  * Yields the records in (`after`, `to`], followed by the end block. See BackupBlock for `needed`.
  */
-export async function* nodeLogBlocks(
+export async function* clusterLogBackupBlocks(
   { log, clock, extent }: { log: LogRetentionHandle; clock: Clock; extent: LogExtent },
   { after, needed, to }: { readonly after: number; readonly needed: number; readonly to: number },
 ): AsyncGenerator<BackupBlock, void> {
@@ -103,9 +103,9 @@ function positionBefore({ record, chain }: DecodedRecord): LogPosition {
 }
 
 /** Rewrites an OUT_OF_RANGE error from a full backup to explain that the log was trimmed. */
-export function explainTrimmedLog(cause: unknown): unknown {
+export function explainTrimmedLogError(cause: unknown): unknown {
   if (!isCronosError(cause, "OUT_OF_RANGE")) return cause;
   const state = "The cluster's log was trimmed during the backup";
-  const way = "let all nodes keep more with --log-keep";
-  return new CronosError("OUT_OF_RANGE", `${state}: ${way}. ${cause.message}`, { cause });
+  const advice = "let all nodes keep more with --log-keep";
+  return new CronosError("OUT_OF_RANGE", `${state}: ${advice}. ${cause.message}`, { cause });
 }

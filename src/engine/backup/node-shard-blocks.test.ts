@@ -6,7 +6,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch, logIndex, wallTimeMs } from "../../base/ids.ts";
 import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -151,7 +151,7 @@ const cases = [
 ];
 
 for (const { name, skews, groups, staleRead = 0 } of cases) {
-  test(`nodeShardBlocks() has all acknowledged records and causes, with ${name}`, async () => {
+  test(`clusterShardBackupBlocks() has all acknowledged records and causes, with ${name}`, async () => {
     const world = await new World(skews).start();
     world.faults.staleRead = staleRead;
     world.work(groups);
@@ -176,7 +176,7 @@ for (const { name, skews, groups, staleRead = 0 } of cases) {
   });
 }
 
-test("nodeShardBlocks() waits while shards keep the time of a clock that was ahead", async () => {
+test("clusterShardBackupBlocks() waits while shards keep the time of a clock that was ahead", async () => {
   const world = await new World([800, 0, 0]).start();
   const ahead = await untilSettled(world.clock, world.write(0));
   await untilSettled(world.clock, world.write(1, [ahead]));
@@ -194,7 +194,7 @@ test("nodeShardBlocks() waits while shards keep the time of a clock that was ahe
   );
 });
 
-test("nodeShardBlocks() continues after an empty shard, and reports unsupported cases", async () => {
+test("clusterShardBackupBlocks() continues after an empty shard, and reports unsupported cases", async () => {
   const world = await new World([0, 0]).start();
   await untilSettled(world.clock, world.write(0));
   const full = await world.backup();
@@ -228,7 +228,7 @@ test("nodeShardBlocks() continues after an empty shard, and reports unsupported 
 test("createBackup() refuses the directory of a node whose shards are not aligned", async () => {
   const parts = { disk: new SimulatedDisk(new SeededRandom(1)), clock: new SimulatedClock() };
   await parts.disk.makeDirectory("data/shards/1");
-  await nodeFile(parts.disk, "data").write({ log: "today" });
+  await nodeStateFile(parts.disk, "data").write({ log: "today" });
   const message = /shards are at different points in time: use the HTTP address of a running node/;
   await assert.rejects(createBackup("data", parts), { code: "INVALID_ARGUMENT", message });
 });

@@ -15,11 +15,15 @@ import type {
   ShardedBackupOptions,
 } from "./blocks-of-shards.ts";
 import { findCausalCut } from "./causal-cut.ts";
-import { GrowingStreamLog } from "./growing-stream.ts";
-import { readLogExtent, nodeLogBlocks, explainTrimmedLog } from "./node-log-blocks.ts";
+import { StreamLogTimestampReader } from "./growing-stream.ts";
+import {
+  readLogExtent,
+  clusterLogBackupBlocks,
+  explainTrimmedLogError,
+} from "./node-log-blocks.ts";
 import type { BackupDependencies } from "./record-blocks.ts";
 
-export interface NodeShard {
+export interface ShardLogRetainer {
   readonly shard: number;
   /**
    * Prevents trimming of the shard's log; see ClusterNode.holdLog(). A backup also calls this
@@ -32,7 +36,7 @@ export interface NodeBackupDependencies extends BackupDependencies {
   /** Prevents trimming of the meta shard's log. See ClusterNode.holdLog(). */
   readonly holdLog: (after?: number) => LogRetentionHandle;
   /** Returns all current shards except the meta shard. The list must be complete. */
-  readonly further?: () => Promise<readonly NodeShard[]>;
+  readonly further?: () => Promise<readonly ShardLogRetainer[]>;
 }
 
 interface Hold {
@@ -40,8 +44,8 @@ interface Hold {
   readonly again: () => Promise<LogRetentionHandle>;
 }
 
-export async function* nodeShardBlocks(
-  backup: Omit<ShardedBackupOptions, "further"> & { readonly further: readonly NodeShard[] },
+export async function* clusterShardBackupBlocks(
+  backup: Omit<ShardedBackupOptions, "further"> & { readonly further: readonly ShardLogRetainer[] },
   parts: NodeBackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
   const isFull = backup.since === undefined;
@@ -55,7 +59,7 @@ export async function* nodeShardBlocks(
     remoteStore: ({ held }) => held.readStore?.(),
     async cut(all) {
       const time = parts.clock.now();
-      const streams = all.map((each) => new StreamLog(each, parts.clock, isFull));
+      const streams = all.map((each) => new RetainedStreamLog(each, parts.clock, isFull));
       const cut = await findCausalCut(streams, parts.clock);
       return streams.map((log, at) => () => log.upTo(must(cut[at]), time));
     },
@@ -64,15 +68,15 @@ export async function* nodeShardBlocks(
   try {
     yield* shardedBackupBlocks({ ...backup, further: numbersOf(backup.further) }, logs, parts.disk);
   } catch (error) {
-    throw isFull ? explainTrimmedLog(error) : error;
+    throw isFull ? explainTrimmedLogError(error) : error;
   }
 }
 
-function numbersOf(shards: readonly NodeShard[]): number[] {
+function numbersOf(shards: readonly ShardLogRetainer[]): number[] {
   return shards.map(({ shard }) => shard).sort((a, b) => a - b);
 }
 
-class StreamLog extends GrowingStreamLog {
+class RetainedStreamLog extends StreamLogTimestampReader {
   readonly #held: LogRetentionHandle;
   readonly #clock: Clock;
   readonly #after: number;
@@ -81,9 +85,9 @@ class StreamLog extends GrowingStreamLog {
   constructor({ log, after, needed }: RetainedShardLog<Hold>, clock: Clock, isFull: boolean) {
     const least = isFull ? Math.max(needed, log.held.wholeFrom) : needed;
     super(log.held.stream, clock, async () => {
-      const heard = await log.again();
-      heard.release();
-      return Math.max(least, heard.newest);
+      const newestIndex = await log.again();
+      newestIndex.release();
+      return Math.max(least, newestIndex.newest);
     });
     this.#held = log.held;
     this.#clock = clock;
@@ -97,7 +101,7 @@ class StreamLog extends GrowingStreamLog {
     // recognized as a different log by its last record.
     const after = Math.min(this.#after, to);
     const source = { log: this.#held, clock: this.#clock, extent };
-    const blocks = nodeLogBlocks(source, { after, needed: this.#needed, to });
+    const blocks = clusterLogBackupBlocks(source, { after, needed: this.#needed, to });
     return { first: extent.runs?.first ?? 1, blocks };
   }
 }

@@ -93,9 +93,9 @@ interface ChainContext {
   readonly isOfMany?: boolean;
 }
 
-async function read({ name, chunks }: NamedBackup, place: ChainContext): Promise<BackupSummary> {
-  const { previous } = place;
-  const meta = new BackupReader(name, META_SHARD, place);
+async function read({ name, chunks }: NamedBackup, context: ChainContext): Promise<BackupSummary> {
+  const { previous } = context;
+  const meta = new BackupReader(name, META_SHARD, context);
   const readers = new Map([[META_SHARD, meta]]);
   let reader = meta;
   for await (const block of decodeBlocks(chunks, name)) {
@@ -106,8 +106,8 @@ async function read({ name, chunks }: NamedBackup, place: ChainContext): Promise
         throw otherShards(`${name} has shard ${shard}`, previous);
       }
       const known = readers.get(shard);
-      const receiver = known ? undefined : await place.receiver?.shard?.(shard);
-      reader = known ?? new BackupReader(name, shard, { ...place, receiver });
+      const receiver = known ? undefined : await context.receiver?.shard?.(shard);
+      reader = known ?? new BackupReader(name, shard, { ...context, receiver });
       readers.set(shard, reader);
     }
   }
@@ -148,11 +148,11 @@ class BackupReader {
   #files = 0;
   #bytes = 0;
 
-  constructor(name: string, shard: number, place: ChainContext) {
+  constructor(name: string, shard: number, context: ChainContext) {
     this.#name = name;
     this.#shard = shard;
-    this.#receiver = place.receiver;
-    this.#context = place;
+    this.#receiver = context.receiver;
+    this.#context = context;
   }
 
   async take(block: BackupBlock): Promise<void> {

@@ -14,7 +14,7 @@ export interface BackupDependencies {
 }
 
 /** Yields the log's blocks and returns the last record's position. See BackupBlock for `needed`. */
-export async function* logRecordBlocks(
+export async function* logRecordBackupBlocks(
   segments: PinnedSegments,
   clock: Clock,
   { needed, ...range }: PinnedLogRange & { readonly needed: number },

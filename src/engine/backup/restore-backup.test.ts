@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { epoch } from "../../base/ids.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { DiskFile, OpenOptions } from "../../ports/disk.ts";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -149,7 +149,7 @@ test("createBackup() rejects a directory without a database, and a running node"
   await mkdir(`${parent}/notes`);
   await writeFile(`${parent}/notes/mine`, "");
   await assert.rejects(createBackup(`${parent}/notes`, parts), hasCode("NOT_FOUND"));
-  await nodeFile(parts.disk, `${parent}/notes`).write({ log: "x" });
+  await nodeStateFile(parts.disk, `${parent}/notes`).write({ log: "x" });
   await assert.rejects(createBackup(`${parent}/notes`, parts), /Use the HTTP address/);
 });
 
@@ -157,7 +157,7 @@ test("createBackup() copies a node that was stopped", async (t) => {
   const parent = await directory(t);
   const position = { index: 0, time: 5, epoch: epoch(2), chain: 0 };
   await parts.disk.makeDirectory(`${parent}/node`);
-  await nodeFile(parts.disk, `${parent}/node`).write({ log: "x", stopped: { position } });
+  await nodeStateFile(parts.disk, `${parent}/node`).write({ log: "x", stopped: { position } });
   const chunks = await createBackup(`${parent}/node`, parts);
   const options = { to: `${parent}/copy` };
   const { last } = await restoreBackup([{ name: "x", chunks }], options, parts);

@@ -48,7 +48,7 @@ export async function restoreBackup(
 ): Promise<BackupSummary> {
   const { disk } = parts;
   await beginDirectoryCopy(disk, to);
-  const directory = new RestoredDirectory({ to, at }, parts);
+  const directory = new RestoreDirectoryWriter({ to, at }, parts);
   try {
     const summary = await readBackups(backups, directory);
     if (at !== undefined) checkRestorableTime(at, summary);
@@ -94,7 +94,7 @@ export function formatIsoTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 
-class RestoredDirectory implements BackupReceiver {
+class RestoreDirectoryWriter implements BackupReceiver {
   readonly #to: string;
   readonly #parts: RestoreDependencies;
   #file: SequentialFileWriter | undefined;
@@ -103,7 +103,7 @@ class RestoredDirectory implements BackupReceiver {
   #crc = 0;
   readonly #at: number;
   #log: LogCopyWriter | undefined;
-  readonly #shards = new Map<number, RestoredDirectory>();
+  readonly #shards = new Map<number, RestoreDirectoryWriter>();
 
   constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, parts: RestoreDependencies) {
     this.#to = to;
@@ -145,7 +145,7 @@ class RestoredDirectory implements BackupReceiver {
     if (known !== undefined) return known;
     const to = shardDirectory(this.#to, shard);
     await beginDirectoryCopy(this.#parts.disk, to);
-    const directory = new RestoredDirectory({ to, at: this.#at }, this.#parts);
+    const directory = new RestoreDirectoryWriter({ to, at: this.#at }, this.#parts);
     this.#shards.set(shard, directory);
     return directory;
   }

@@ -19,10 +19,10 @@ import type {
   ShardLogSource,
   ShardedBackupOptions,
 } from "./blocks-of-shards.ts";
-import { logRecordBlocks } from "./record-blocks.ts";
+import { logRecordBackupBlocks } from "./record-blocks.ts";
 import type { BackupDependencies } from "./record-blocks.ts";
 
-export function localShardBlocks(
+export function localShardBackupBlocks(
   backup: ShardedBackupOptions,
   parts: BackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
@@ -55,10 +55,10 @@ async function cutNow(
     const known = (await readLogEnd(parts.disk, each.log.directory)) ?? 0;
     ranges.push({ ...each, target: Math.max(each.needed, known) });
   }
-  const time = await pastMoment(parts);
+  const time = await waitUntilNowHasPassed(parts);
   return ranges.map(({ log, ...range }) => {
     async function* blocks(): AsyncGenerator<BackupBlock, void> {
-      const last = yield* logRecordBlocks(log, parts.clock, { ...range, untilTime: time });
+      const last = yield* logRecordBackupBlocks(log, parts.clock, { ...range, untilTime: time });
       if (last.time > time) throw clockBehind(last.time - time);
       yield { kind: "end", last, time };
     }
@@ -67,7 +67,7 @@ async function cutNow(
 }
 
 /** Returns the current time, after waiting until no new record can get that timestamp. */
-async function pastMoment({ clock }: BackupDependencies): Promise<number> {
+async function waitUntilNowHasPassed({ clock }: BackupDependencies): Promise<number> {
   const time = clock.now();
   const alive = clock.keepAlive();
   await new Promise<void>((resolve) => clock.at(time + 1, resolve));

@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -14,7 +14,7 @@ import { shardedBackupBlocks } from "./blocks-of-shards.ts";
 import type { ShardLogSource } from "./blocks-of-shards.ts";
 
 /** Returns the backup's blocks. Rejects with INVALID_ARGUMENT if the shards were not aligned. */
-export async function stoppedShardBlocks(
+export async function stoppedShardBackupBlocks(
   dataDir: string,
   disk: Disk,
 ): Promise<AsyncGenerator<BackupBlock, void>> {
@@ -39,11 +39,11 @@ export async function stoppedShardBlocks(
 }
 
 async function recordedCut(disk: Disk, dataDir: string, further: readonly number[]) {
-  const cut = (await nodeFile(disk, dataDir).read())?.cut ?? [];
+  const cut = (await nodeStateFile(disk, dataDir).read())?.cut ?? [];
   if (cut.length !== further.length + 1) throw notAligned(dataDir);
   const positions: LogPosition[] = [];
   for (const shard of [META_SHARD, ...further]) {
-    const { stopped } = (await nodeFile(disk, shardDirectory(dataDir, shard)).read()) ?? {};
+    const { stopped } = (await nodeStateFile(disk, shardDirectory(dataDir, shard)).read()) ?? {};
     if (stopped === undefined || stopped.position.index !== cut[shard]) throw notAligned(dataDir);
     positions.push(stopped.position);
   }
@@ -59,6 +59,6 @@ function notAligned(dataDir: string): CronosError {
   const state =
     `${dataDir} belongs to a cluster node that lacks shards, ` +
     "or whose shards are at different points in time";
-  const way = "use the HTTP address of a running node, such as http://localhost:8080";
-  return new CronosError("INVALID_ARGUMENT", `${state}: ${way}`, { details: { dataDir } });
+  const advice = "use the HTTP address of a running node, such as http://localhost:8080";
+  return new CronosError("INVALID_ARGUMENT", `${state}: ${advice}`, { details: { dataDir } });
 }

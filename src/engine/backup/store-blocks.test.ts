@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { open } from "../open/open.ts";
-import { storeFileBlocks } from "./store-blocks.ts";
+import { readStoreFileChunks } from "./store-blocks.ts";
 
 async function read(dataDir: string) {
-  const blocks = storeFileBlocks(dataDir, new RealDisk());
+  const blocks = readStoreFileChunks(dataDir, new RealDisk());
   const paths: string[] = [];
   for (;;) {
     const { done, value } = await blocks.next();
@@ -17,7 +17,7 @@ async function read(dataDir: string) {
   }
 }
 
-test("storeFileBlocks() yields the tree, the runs and the manifest, and fails if a run is missing", async (t) => {
+test("readStoreFileChunks() yields the tree, the runs and the manifest, and fails if a run is missing", async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "cronosdb-blocks-"));
   t.after(() => rm(dataDir, { recursive: true }));
   assert.deepEqual(await read(dataDir), { paths: [], min: 0, max: 0 });

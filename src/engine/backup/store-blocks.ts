@@ -14,7 +14,7 @@ import { backupBlockBytes } from "./backup-blocks.ts";
 /** The maximum number of times the manifest is reread because a merge replaced a run. */
 const MANIFESTS_MAX = 1000;
 
-export async function* storeFileBlocks(dataDir: string, disk: Disk): StoreFileChunks {
+export async function* readStoreFileChunks(dataDir: string, disk: Disk): StoreFileChunks {
   const tree = yield* treeBlocks(`${dataDir}/store`, disk);
   const runs = yield* runBlocks(`${dataDir}/store/runs`, disk);
   return { min: tree.min, max: Math.max(tree.max, runs) };

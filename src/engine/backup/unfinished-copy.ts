@@ -46,6 +46,6 @@ export async function refuseUnfinishedCopy(disk: Disk, path: string): Promise<vo
   if ((await findLogDirectory(disk, path)) !== undefined) return;
   if (await disk.exists(`${path}/node`)) return;
   const state = `Directory ${path} has a restore or backup that was not finished`;
-  const way = "unless it is still running, empty the directory and run the command again";
-  throw new CronosError("INVALID_ARGUMENT", `${state}: ${way}`, { details: { path } });
+  const advice = "unless it is still running, empty the directory and run the command again";
+  throw new CronosError("INVALID_ARGUMENT", `${state}: ${advice}`, { details: { path } });
 }

@@ -30,7 +30,11 @@ export async function explainDirectoryErrors<T>(path: string, used: Promise<T>):
   }
 }
 
-export function diskSpaceOf(disk: Disk, path: string, settings: EngineSettings): DiskSpace {
+export function createDiskSpaceMeter(
+  disk: Disk,
+  path: string,
+  settings: EngineSettings,
+): DiskSpace {
   return {
     reserveBytes: settings.diskReserveBytes,
     measure: async () => ({

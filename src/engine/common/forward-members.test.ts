@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemoryDatabase } from "../library/database-api.ts";
-import { withPublicClock } from "../library/database-clock.ts";
+import { withClockArgumentChecks } from "../library/database-clock.ts";
 import { open } from "../open/open.ts";
 
 test("forwardMissingMembers() preserves the clock members of the first release", async (t) => {
-  const db = withPublicClock(await open(":memory:")) as Pick<MemoryDatabase, "clock" | "close">;
+  const db = withClockArgumentChecks(await open(":memory:")) as Pick<
+    MemoryDatabase,
+    "clock" | "close"
+  >;
   t.after(() => db.close());
   for (const name of ["now", "monotonic", "at", "soon", "keepAlive", "after", "advance", "step"]) {
     assert.equal(typeof Reflect.get(db.clock, name), "function", name);

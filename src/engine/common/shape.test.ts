@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  bytes,
+  textOrBytesShape,
   checkShape,
   objectWithFields,
-  flag,
-  int64,
+  booleanOrNullShape,
+  int64Shape,
   listOf,
-  number,
+  numberShape,
   optional,
   recordOf,
   shapeError,
-  text,
-  storableValue,
+  textShape,
+  storableValueShape,
 } from "./shape.ts";
 import type { Shape } from "./shape.ts";
 
@@ -20,18 +20,24 @@ interface Options {
   readonly name: string;
   readonly size?: number;
 }
-const options = objectWithFields<Options>({ name: text, size: optional(number) }, ["createdAt"]);
+const options = objectWithFields<Options>({ name: textShape, size: optional(numberShape) }, [
+  "createdAt",
+]);
 
 test("accepts() distinguishes valid from invalid values", () => {
   const inherited: object = Object.create({ other: 1 }, { name: { value: "a", enumerable: true } });
   const cases: readonly (readonly [Shape, readonly unknown[], readonly unknown[]])[] = [
-    [text, ["", "a"], [undefined, null, 5]],
-    [flag, [true, false, null], [1, "true", undefined]],
-    [bytes, ["a", Buffer.alloc(1), new Int8Array(1)], [5, new Float64Array(1), [1], null]],
-    [storableValue, ["a", Buffer.alloc(1), 5, 5n], [Number.NaN, true, {}, undefined]],
-    [int64, [5, -5n, 2n ** 63n - 1n, -(2n ** 63n)], [2n ** 63n, 0.5, 2 ** 60, "5"]],
-    [listOf(text), [[], ["a"]], ["a", [5], undefined]],
-    [recordOf(text), [{}, { a: "b" }], [["a"], { a: 5 }, null, Buffer.alloc(1)]],
+    [textShape, ["", "a"], [undefined, null, 5]],
+    [booleanOrNullShape, [true, false, null], [1, "true", undefined]],
+    [
+      textOrBytesShape,
+      ["a", Buffer.alloc(1), new Int8Array(1)],
+      [5, new Float64Array(1), [1], null],
+    ],
+    [storableValueShape, ["a", Buffer.alloc(1), 5, 5n], [Number.NaN, true, {}, undefined]],
+    [int64Shape, [5, -5n, 2n ** 63n - 1n, -(2n ** 63n)], [2n ** 63n, 0.5, 2 ** 60, "5"]],
+    [listOf(textShape), [[], ["a"]], ["a", [5], undefined]],
+    [recordOf(textShape), [{}, { a: "b" }], [["a"], { a: 5 }, null, Buffer.alloc(1)]],
     [
       options,
       [{ name: "a" }, { name: "a", size: 1, createdAt: 5 }, { name: "a", x: undefined }, inherited],
@@ -55,7 +61,7 @@ test("shapeError() names the part that is wrong, its value and what was expected
       "Invalid x.Size 5: expected one of name, size; did you mean size?",
     ],
     [listOf(options), [{ name: "a" }, { name: 5 }], "Invalid x[1].name 5: expected text"],
-    [recordOf(text), { a: "b", c: 5 }, "Invalid x.c 5: expected text"],
+    [recordOf(textShape), { a: "b", c: 5 }, "Invalid x.c 5: expected text"],
   ];
   for (const [shape, given, message] of cases) {
     assert.equal(shapeError(shape, given, "x").message, message);

@@ -37,40 +37,43 @@ export function checkShape(shape: Shape, value: unknown, field: string): void {
   if (!shape.accepts(value)) throw shapeError(shape, value, field);
 }
 
-function simple(expected: string, accepts: Shape["accepts"]): Shape {
+function predicateShape(expected: string, accepts: Shape["accepts"]): Shape {
   return { expected, accepts };
 }
 
 /** Accepts everything: the code that uses the value checks it. */
-export const anyValue = simple("a value", () => true);
-export const text = simple("text", (value) => typeof value === "string");
-export const number = simple("a number", (value) => typeof value === "number");
-export const functionShape = simple("a function", (value) => typeof value === "function");
-export const object = simple("an object", (value) => typeof value === "object" && value !== null);
+export const anyValueShape = predicateShape("a value", () => true);
+export const textShape = predicateShape("text", (value) => typeof value === "string");
+export const numberShape = predicateShape("a number", (value) => typeof value === "number");
+export const functionShape = predicateShape("a function", (value) => typeof value === "function");
+export const objectShape = predicateShape(
+  "an object",
+  (value) => typeof value === "object" && value !== null,
+);
 /** Accepts a boolean, or null, which some callers pass to mean "not set". */
-export const flag = simple("true or false", (given) => {
+export const booleanOrNullShape = predicateShape("true or false", (given) => {
   return typeof given === "boolean" || given === null;
 });
-/** Like `flag`, but also accepts 1 and 0 for backward compatibility. */
-export const booleanOrBit = simple("true or false", (given) => {
-  return flag.accepts(given) || given === 0 || given === 1;
+/** Like `booleanOrNullShape`, but also accepts 1 and 0 for backward compatibility. */
+export const booleanOrBitShape = predicateShape("true or false", (given) => {
+  return booleanOrNullShape.accepts(given) || given === 0 || given === 1;
 });
-export const abortSignalShape = simple("an AbortSignal", (value) => {
+export const abortSignalShape = predicateShape("an AbortSignal", (value) => {
   return typeof value === "object" && value !== null && "aborted" in value;
 });
 
 /** Accepts a key or field name: a string or bytes. */
-export const bytes = simple("text or bytes", isBytesOrText);
+export const textOrBytesShape = predicateShape("text or bytes", isBytesOrText);
 
 /** Accepts a value to be stored. A number is stored as its decimal text. */
-export const storableValue: Shape = {
+export const storableValueShape: Shape = {
   expected: "text, bytes or a number",
   accepts: (given) => isBytesOrText(given) || isFiniteNumber(given),
   toWire: stringifyIfNumber,
 };
 
 /** Accepts the value of a tag. */
-export const textOrNumber: Shape = {
+export const textOrNumberShape: Shape = {
   expected: "text or a number",
   accepts: (given) => typeof given === "string" || isFiniteNumber(given),
   toWire: stringifyIfNumber,
@@ -83,21 +86,21 @@ const int32Max = 2 ** 31 - 1;
  * rejected here, because the wire encoding would round, wrap or drop them before the server sees
  * them.
  */
-export const integer = simple("an integer", (given) => {
+export const integerShape = predicateShape("an integer", (given) => {
   return typeof given === "number" && Math.trunc(given) === given;
 });
-export const int32 = int32From(-int32Max - 1, "an integer of 32 bits");
-export const nonNegativeInt32 = int32From(0, "an integer of 32 bits, 0 or more");
-export const positiveInt32 = int32From(1, "an integer of 32 bits, 1 or more");
+export const int32Shape = int32From(-int32Max - 1, "an integer of 32 bits");
+export const nonNegativeInt32Shape = int32From(0, "an integer of 32 bits, 0 or more");
+export const positiveInt32Shape = int32From(1, "an integer of 32 bits, 1 or more");
 
 function int32From(min: number, expected: string): Shape {
-  return simple(expected, (given) => {
+  return predicateShape(expected, (given) => {
     return Number.isInteger(given) && Number(given) >= min && Number(given) <= int32Max;
   });
 }
 
 /** Accepts a safe integer, or a bigint that fits in 64 bits. */
-export const int64: Shape = {
+export const int64Shape: Shape = {
   expected: "an integer of 64 bits: 5 or 5n",
   accepts: (given) => {
     if (typeof given !== "bigint") return Number.isSafeInteger(given);
@@ -106,18 +109,21 @@ export const int64: Shape = {
   toWire: (given) => (typeof given === "number" ? BigInt(given) : given),
 };
 
-export const nonEmptyText = simple("text of one character or more", (given) => {
+export const nonEmptyTextShape = predicateShape("text of one character or more", (given) => {
   return typeof given === "string" && given !== "";
 });
 
 /** Rejects the empty name, which would select the default namespace when sent over the network. */
-export const namespaceName = simple('the name of a namespace, such as "global"', (given) => {
-  return typeof given === "string" && given !== "";
-});
+export const namespaceNameShape = predicateShape(
+  'the name of a namespace, such as "global"',
+  (given) => {
+    return typeof given === "string" && given !== "";
+  },
+);
 
 export function oneOf(words: readonly string[]): Shape {
   const known: ReadonlySet<unknown> = new Set(words);
-  return simple(`one of ${words.join(", ")}`, (given) => known.has(given));
+  return predicateShape(`one of ${words.join(", ")}`, (given) => known.has(given));
 }
 
 export function optional({ accepts, ...rest }: Shape): Shape {
@@ -172,7 +178,7 @@ export function objectWithFields<T extends object>(
 ): Shape {
   const names = Object.keys(shapes);
   const known = new Map<string, Shape>(Object.entries(shapes));
-  for (const name of ignored) if (!known.has(name)) known.set(name, anyValue);
+  for (const name of ignored) if (!known.has(name)) known.set(name, anyValueShape);
   const required = names.filter((name) => known.get(name)?.accepts(undefined) === false);
   const isRight = (given: Fields, name: string): boolean => {
     const part = known.get(name);

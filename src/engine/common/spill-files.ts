@@ -30,7 +30,7 @@ export interface SpillDependencies {
   readonly warn: (message: string) => void;
 }
 
-export class SpillFiles {
+export class SpillFileManager {
   readonly #path: string;
   readonly #parts: SpillDependencies;
   readonly #open = new Set<SpillFile>();
@@ -45,8 +45,8 @@ export class SpillFiles {
   }
 
   /** Deletes leftover spill files. The caller must hold the directory's lock. */
-  static async open(path: string, parts: SpillDependencies): Promise<SpillFiles> {
-    const files = new SpillFiles(path, parts);
+  static async open(path: string, parts: SpillDependencies): Promise<SpillFileManager> {
+    const files = new SpillFileManager(path, parts);
     for (const name of await parts.disk.list(path)) {
       if (fileName.test(name)) await files.#remove(`${path}/${name}`);
     }

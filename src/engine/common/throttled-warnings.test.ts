@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { open } from "../open/open.ts";
-import { ThrottledWarnings } from "./throttled-warnings.ts";
+import { WarningThrottle } from "./throttled-warnings.ts";
 
-test("ThrottledWarnings logs each kind once a minute, with the number suppressed", async () => {
+test("WarningThrottle logs each kind once a minute, with the number suppressed", async () => {
   const clock = new SimulatedClock();
   const told: string[] = [];
-  const warnings = new ThrottledWarnings({ clock, warn: (message) => told.push(message) });
+  const warnings = new WarningThrottle({ clock, warn: (message) => told.push(message) });
   for (const message of ["a", "b", "c"]) warnings.warn("one", message);
   warnings.warn("other", "d");
   await clock.advance(60_000);

@@ -11,7 +11,7 @@ interface Kind {
   untold: number;
 }
 
-export class ThrottledWarnings {
+export class WarningThrottle {
   readonly #clock: Clock;
   readonly #warn: (message: string) => void;
   readonly #kinds = new Map<string, Kind>();

@@ -31,13 +31,13 @@ import type { ResolvedBucket } from "./views.ts";
 import { writePipelineOutput } from "./write-results.ts";
 import { collectDistinctValues } from "./read-documents.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
-import { createQueryContext, DocumentSelection } from "./selection.ts";
-import type { SelectionContext } from "./selection.ts";
+import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
+import type { QueryContextWithCounters } from "./selection.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX, expandView } from "./views.ts";
 
-export function aggregate(
+export function runAggregation(
   given: DocumentReadDependencies & UpdateDependencies,
   context: CallContext,
   request: AggregateRequest,
@@ -104,7 +104,7 @@ function matchesIn(
   {
     filter,
     environment,
-  }: { readonly filter: Filter | undefined; readonly environment: SelectionContext },
+  }: { readonly filter: Filter | undefined; readonly environment: QueryContextWithCounters },
 ): Steps<Buffer> {
   const { collation, examined: counts = { keys: 0, documents: 0 } } = environment;
   const { read } = choosePlan({ bucket, filter: filter?.node ?? { kind: "always" }, collation });
@@ -115,7 +115,7 @@ export interface CompiledAggregate {
   /** The request, extended with the stages and the collation of the views that it reads. */
   readonly asked: AggregateRequest;
   readonly bucket: Bucket | undefined;
-  readonly environment: SelectionContext;
+  readonly environment: QueryContextWithCounters;
   readonly pipeline: Pipeline;
 }
 
@@ -128,15 +128,15 @@ export function compileAggregate(
   const { bucket: name } = request;
   const namespace = name === "" ? undefined : buckets.namespaceOf(context);
   const source = namespace && resolveViews(buckets, context.view(), { namespace, name });
-  const asked = source === undefined ? request : expandView(request, source);
+  const spec = source === undefined ? request : expandView(request, source);
   const searchIndexesOf = (other: string): SearchIndexes | undefined => {
     const found = namespace && resolveViews(buckets, context.view(), { namespace, name: other });
     return found?.pipeline === undefined ? indexesOf(found?.bucket) : undefined;
   };
-  const own = createQueryContext(parts, source?.bucket, asked);
+  const own = createQueryContext(parts, source?.bucket, spec);
   const environment = { ...own, searchIndexesOf, scriptMs: undefined };
-  const pipeline = compilePipeline(asked.pipeline, environment);
-  return { asked, bucket: source?.bucket, environment, pipeline };
+  const pipeline = compilePipeline(spec.pipeline, environment);
+  return { asked: spec, bucket: source?.bucket, environment, pipeline };
 }
 
 function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
@@ -202,7 +202,7 @@ class PipelineRun {
       });
     }
     const { hint } = request;
-    const selection = new DocumentSelection(this.#bucket, { ...start, hint }, environment);
+    const selection = new DocumentQueryExecutor(this.#bucket, { ...start, hint }, environment);
     return isCountOnlyPipeline(pipeline) ? selection.matches(view) : selection.documents(view);
   }
 
@@ -256,7 +256,7 @@ class PipelineRun {
     const { start, run } = compilePipeline(pipeline, environment);
     let input: Steps<Buffer | BsonDocument> = [];
     if (start.kind === "documents")
-      input = new DocumentSelection(bucket, start, environment).documents(view);
+      input = new DocumentQueryExecutor(bucket, start, environment).documents(view);
     if (start.kind === "vectors")
       input = runVectorSearchStage(view, start.query, { bucket, environment });
     const documents = run(input, sources);
@@ -293,11 +293,11 @@ function collectionStats(
   { fullName, argument }: { readonly fullName: string; readonly argument: BsonValue },
 ): BsonDocument {
   const { documents, bytes } = readBucketTotals(view, bucket.id);
-  const asked = isDocument(argument) ? argument : new Map<string, BsonValue>();
+  const spec = isDocument(argument) ? argument : new Map<string, BsonValue>();
   const stats = new Map<string, BsonValue>([["ns", fullName]]);
   const names = ["_id_", ...bucket.indexes.map(({ name }) => name)];
-  if (asked.has("count")) stats.set("count", documents);
-  if (asked.has("storageStats")) {
+  if (spec.has("count")) stats.set("count", documents);
+  if (spec.has("storageStats")) {
     stats.set(
       "storageStats",
       new Map<string, BsonValue>([

@@ -14,16 +14,16 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { bucketNotFoundError } from "./buckets.ts";
-import type { Buckets } from "./buckets.ts";
+import type { BucketManager } from "./buckets.ts";
 import type { BucketInfo, BucketOptions } from "./documents-api.ts";
 import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
-import { checkView } from "./views.ts";
+import { checkViewDefinition } from "./views.ts";
 
-export class BucketDefinitions {
-  readonly #buckets: Buckets;
+export class BucketDefinitionService {
+  readonly #buckets: BucketManager;
 
-  constructor(buckets: Buckets) {
+  constructor(buckets: BucketManager) {
     this.#buckets = buckets;
   }
 
@@ -50,15 +50,18 @@ export class BucketDefinitions {
     { namespace, name }: { readonly namespace: SessionNamespace; readonly name: string },
     definition: ViewDefinition,
   ): void {
-    const isBehind = (on: string): boolean => {
-      for (let behind: string | undefined = on; behind !== undefined;) {
-        if (behind === name) return true;
-        const bucket = this.#buckets.findAny(view, namespace, behind);
-        behind = bucket && viewDefinitionOf(bucket.settings)?.viewOn;
+    const dependsOnView = (on: string): boolean => {
+      for (let sourceName: string | undefined = on; sourceName !== undefined;) {
+        if (sourceName === name) return true;
+        const bucket = this.#buckets.findAny(view, namespace, sourceName);
+        sourceName = bucket && viewDefinitionOf(bucket.settings)?.viewOn;
       }
       return false;
     };
-    checkView(definition, { fullName: `${namespace.name}.${name}`, isBehind });
+    checkViewDefinition(definition, {
+      fullName: `${namespace.name}.${name}`,
+      isBehind: dependsOnView,
+    });
   }
 
   listBuckets(context: CallContext): readonly BucketInfo[] {
@@ -151,8 +154,8 @@ export class BucketDefinitions {
         }
         this.#buckets.drop(tx, target, other);
       }
-      const place = { namespace: target, name: to.bucket, dropped: other };
-      this.#buckets.rename(tx, { namespace, bucket }, place);
+      const destination = { namespace: target, name: to.bucket, dropped: other };
+      this.#buckets.rename(tx, { namespace, bucket }, destination);
     });
   }
 

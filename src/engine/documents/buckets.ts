@@ -34,11 +34,11 @@ import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { ShardKeyChange } from "./documents-api.ts";
-import { rowKeyOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
+import { rowKeyOfChange, UncommittedChangeTracker } from "./uncommitted-changes.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";
 import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 
-export interface BucketsDependencies {
+export interface BucketManagerDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly changes: ChangeLog;
@@ -52,7 +52,7 @@ export interface BucketsDependencies {
   readonly isDiskFull: () => boolean;
 }
 
-export class Buckets {
+export class BucketManager {
   /**
    * The number of this shard. Only shard 0 creates buckets; the others have copies of their
    * definitions.
@@ -62,15 +62,15 @@ export class Buckets {
   router: DocumentRouter | undefined;
   readonly catalog: BucketCatalog;
   readonly locks: DocumentLocks;
-  readonly uncommitted = new UncommittedChanges();
-  readonly #parts: BucketsDependencies;
-  readonly #ids: ObjectIds;
+  readonly uncommitted = new UncommittedChangeTracker();
+  readonly #parts: BucketManagerDependencies;
+  readonly #ids: ObjectIdGenerator;
 
-  constructor(parts: BucketsDependencies) {
+  constructor(parts: BucketManagerDependencies) {
     this.#parts = parts;
     this.catalog = new BucketCatalog(parts.onChanged);
     this.locks = new DocumentLocks(parts.clock);
-    this.#ids = new ObjectIds(parts);
+    this.#ids = new ObjectIdGenerator(parts);
   }
 
   /** Returns the call's namespace, or undefined if it does not exist. */
@@ -169,7 +169,7 @@ export class Buckets {
    */
   rename(
     tx: Transaction,
-    { namespace, bucket }: WriteTarget,
+    { namespace, bucket }: BucketWriteTarget,
     to: {
       readonly namespace: SessionNamespace;
       readonly name: string;
@@ -177,15 +177,15 @@ export class Buckets {
     },
   ): void {
     this.catalog.rename(tx, bucket, { namespaceId: to.namespace.id, name: to.name });
-    const place = { namespace: to.namespace.name, bucket: to.name };
+    const location = { namespace: to.namespace.name, bucket: to.name };
     const from = changeLocationOf({ namespace, bucket });
-    this.recordChange(tx, { kind: "rename", ...from, to: place, droppedUuid: to.dropped?.uuid });
+    this.recordChange(tx, { kind: "rename", ...from, to: location, droppedUuid: to.dropped?.uuid });
   }
 
   /** Records a change of a bucket's definition in the change log. */
   recordDefinitionChange(
     tx: Transaction,
-    target: WriteTarget,
+    target: BucketWriteTarget,
     { kind, was, is }: DefinitionChange,
   ): void {
     const { bucket } = target;
@@ -206,13 +206,13 @@ export class Buckets {
   }
 
   /** Runs `work` with a writer for one bucket, and then records the changes for change feeds. */
-  write<T>(tx: Transaction, target: WriteTarget, work: (writer: BucketWriter) => T): T {
+  write<T>(tx: Transaction, target: BucketWriteTarget, work: (writer: BucketWriter) => T): T {
     return withConflictChecks(tx, () => this.#write(tx, target, work));
   }
 
   #write<T>(
     tx: Transaction,
-    { namespace, bucket, skipsValidator, keyChange, isMove = false }: WriteTarget,
+    { namespace, bucket, skipsValidator, keyChange, isMove = false }: BucketWriteTarget,
     work: (writer: BucketWriter) => T,
   ): T {
     const { changes } = this.#parts;
@@ -220,9 +220,9 @@ export class Buckets {
     const isScattered = isDividedByNonIdKey(bucket);
     const deleted: Key[] = [];
     const vectors: VectorChange[] = [];
-    const place = changeLocationOf({ namespace, bucket });
+    const location = changeLocationOf({ namespace, bucket });
     const unwatched = new UnwatchedWrites();
-    const isKept = changes.storesChangesOf(tx, place, unwatched);
+    const isKept = changes.storesChangesOf(tx, location, unwatched);
     const note = (written: WrittenDocument): void => {
       // Check the document's lock. A write that changes the shard key waits for the lock here,
       // because the transaction that performs the key change cannot wait.
@@ -250,8 +250,9 @@ export class Buckets {
     if (deleted.length > 0) tx.onApplied(() => this.router?.noteDeleted(deleted));
     if (isScattered && tx.forQuery !== undefined && unwatched.fits) {
       this.#addUncommitted(tx, { namespace, bucket }, isKept ? kept : unwatched.written);
-    } else if (isKept) changes.add(tx, this.#storedChanges(place, kept));
-    else if (unwatched.count > 0) tx.atCommit((own) => this.#addAtCommit(own, place, unwatched), 0);
+    } else if (isKept) changes.add(tx, this.#storedChanges(location, kept));
+    else if (unwatched.count > 0)
+      tx.atCommit((own) => this.#addAtCommit(own, location, unwatched), 0);
     tx.onDurable(() => {
       if (!isMove) this.#count(writer.counts);
       this.#parts.onWritten?.();
@@ -264,7 +265,11 @@ export class Buckets {
    * Makes this shard responsible for reporting, to change feeds, the changes that the transaction
    * made on another shard.
    */
-  adoptChanges(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
+  adoptChanges(
+    tx: Transaction,
+    target: BucketWriteTarget,
+    changed: readonly WrittenDocument[],
+  ): void {
     withConflictChecks(tx, () => {
       for (const row of changed.map((change) => rowKeyOfChange(target.bucket, change))) {
         // Write a delete for the absent row, so that the next writer of this _id waits for this
@@ -275,23 +280,29 @@ export class Buckets {
     });
   }
 
-  #addUncommitted(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
+  #addUncommitted(
+    tx: Transaction,
+    target: BucketWriteTarget,
+    changed: readonly WrittenDocument[],
+  ): void {
     if (changed.length === 0) return;
     const { changes } = this.#parts;
-    const place = changeLocationOf(target);
+    const location = changeLocationOf(target);
     const remaining = this.uncommitted.add(tx, target.bucket, changed);
-    const stored = changes.storesChangesOf(tx, place) ? this.#storedChanges(place, changed) : [];
+    const stored = changes.storesChangesOf(tx, location)
+      ? this.#storedChanges(location, changed)
+      : [];
     const bytes = stored.reduce(
       (sum, change) => sum + estimateChangeBytes(trimChangeToFit(change)),
       0,
     );
     const add = (own: Transaction): void => {
       const left = remaining();
-      if (changes.storesChangesOf(own, place))
-        return changes.add(own, this.#storedChanges(place, left));
+      if (changes.storesChangesOf(own, location))
+        return changes.add(own, this.#storedChanges(location, left));
       const writes = new UnwatchedWrites();
       for (const written of left) writes.add(written);
-      changes.addUnwatched(own, place, writes);
+      changes.addUnwatched(own, location, writes);
     };
     tx.atCommit(add, bytes);
   }
@@ -300,18 +311,18 @@ export class Buckets {
    * Records writes to a bucket that was not watched when they ran. A watch may have started before
    * the commit.
    */
-  #addAtCommit(tx: Transaction, place: ChangedBucket, writes: UnwatchedWrites): void {
+  #addAtCommit(tx: Transaction, location: ChangedBucket, writes: UnwatchedWrites): void {
     const { changes } = this.#parts;
-    if (!changes.storesChangesOf(tx, place)) return changes.addUnwatched(tx, place, writes);
-    changes.add(tx, this.#storedChanges(place, writes.written));
+    if (!changes.storesChangesOf(tx, location)) return changes.addUnwatched(tx, location, writes);
+    changes.add(tx, this.#storedChanges(location, writes.written));
   }
 
-  #storedChanges(place: ChangedBucket, changed: readonly WrittenDocument[]): StoredChange[] {
-    return changed.map((written) => this.#storedChange(place, written));
+  #storedChanges(location: ChangedBucket, changed: readonly WrittenDocument[]): StoredChange[] {
+    return changed.map((written) => this.#storedChange(location, written));
   }
 
-  #storedChange(place: ChangedBucket, written: WrittenDocument): StoredChange {
-    const change = { ...place, ...changeOf(written) };
+  #storedChange(location: ChangedBucket, written: WrittenDocument): StoredChange {
+    const change = { ...location, ...changeOf(written) };
     // Omit the deleted document from the change if `isBrief` is set, or if the disk is full, where
     // storing it would use the space that the delete frees.
     const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
@@ -351,7 +362,7 @@ export class Buckets {
   }
 }
 
-export interface WriteTarget {
+export interface BucketWriteTarget {
   readonly namespace: SessionNamespace;
   readonly bucket: Bucket;
   readonly skipsValidator?: boolean | undefined;
@@ -372,7 +383,7 @@ interface DefinitionPart {
   readonly index?: Index;
 }
 
-function changeLocationOf({ namespace, bucket }: WriteTarget) {
+function changeLocationOf({ namespace, bucket }: BucketWriteTarget) {
   const uuid = viewDefinitionOf(bucket.settings) === undefined ? bucket.uuid : undefined;
   return { namespace: namespace.name, bucket: bucket.name, uuid };
 }
@@ -408,10 +419,11 @@ function beingRemoved(name: string): Error {
 }
 
 /**
- * Generates ObjectIds as drivers do: a timestamp in seconds, five random bytes and a counter. Ids
- * are unique because the random bytes change with each start and the timestamp never decreases.
+ * Generates ObjectIdGenerator as drivers do: a timestamp in seconds, five random bytes and a
+ * counter. Ids are unique because the random bytes change with each start and the timestamp never
+ * decreases.
  */
-class ObjectIds {
+class ObjectIdGenerator {
   readonly #clock: Clock;
   readonly #random: Random;
   /** The five random bytes in hexadecimal, chosen when the first id is generated. */

@@ -23,7 +23,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type {
-  ChangedDefinition,
+  BucketDefinitionChange,
   ChangeFeed,
   DocumentChange,
   WatchRequest,
@@ -47,7 +47,7 @@ export interface ChangeFeedDependencies {
 type WantedChange = NumberedChange & { readonly kind: DocumentChange["kind"] };
 
 /** Wakes the feeds that are waiting for changes. */
-export class ChangeSignal {
+export class ChangeFeedNotifier {
   readonly #waiting = new Set<() => void>();
   #isClosed = false;
 
@@ -97,7 +97,7 @@ export function watchedScopeOf(context: CallContext, request: WatchRequest): Wat
 }
 
 export class BucketChangeFeed implements ChangeFeed {
-  readonly #parts: ChangeFeedDependencies & { readonly signal: ChangeSignal };
+  readonly #parts: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier };
   readonly #context: CallContext;
   readonly #request: WatchRequest;
   readonly #namespace: string;
@@ -118,7 +118,7 @@ export class BucketChangeFeed implements ChangeFeed {
   #isClosed = false;
 
   constructor(
-    parts: ChangeFeedDependencies & { readonly signal: ChangeSignal },
+    parts: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier },
     context: CallContext,
     request: WatchRequest & { readonly first?: number | undefined },
   ) {
@@ -234,9 +234,9 @@ export class BucketChangeFeed implements ChangeFeed {
     const { isEverywhere = false, bucket: own, showsDefinitions = false } = this.#request;
     if (!showsDefinitions && isDefinitionChange(kind)) return false;
     if (isEverywhere) return true;
-    const isOwn = (place: QualifiedBucketName): boolean => {
-      if (place.namespace !== this.#namespace) return false;
-      return own === undefined || place.bucket === own || place.bucket === "";
+    const isOwn = (location: QualifiedBucketName): boolean => {
+      if (location.namespace !== this.#namespace) return false;
+      return own === undefined || location.bucket === own || location.bucket === "";
     };
     return isOwn({ namespace, bucket }) || (to !== undefined && isOwn(to));
   }
@@ -282,7 +282,7 @@ function documentChange({ number, after, was, is, ...change }: WantedChange): Do
   return { ...change, ...definitions, token, id, document: after, before, description };
 }
 
-function definitionOf({ settings, indexes }: Bucket): ChangedDefinition {
+function definitionOf({ settings, indexes }: Bucket): BucketDefinitionChange {
   return { options: settings, index: indexes[0] };
 }
 

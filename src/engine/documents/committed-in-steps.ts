@@ -10,7 +10,7 @@ import type { CallContext } from "../sessions/call-context.ts";
  * Waits until the last step is durable. Otherwise the protocol would report the loss of that step
  * as a refusal of the whole call, and the client would repeat the earlier steps.
  */
-export async function finishSteppedWrite<T>(
+export async function awaitMultiCommitWrite<T>(
   context: CallContext,
   steps: Promise<T>,
   hasWritten: () => boolean,
@@ -27,13 +27,13 @@ export async function finishSteppedWrite<T>(
  * The suffix for the error message of a partly applied write. It is a suffix because clients match
  * on the message's beginning.
  */
-export const PARTLY_APPLIED_NOTE = " (the request was applied only in part)";
+export const PARTLY_APPLIED_ERROR_SUFFIX = " (the request was applied only in part)";
 
 function afterCommittedSteps(thrown: unknown): unknown {
   const error = partlyAppliedError(thrown);
   if (!isCronosError(error) || error.kind !== "request" || isPartlyApplied(error)) return error;
   const details = { ...error.details, isPartlyApplied: true };
-  return new CronosError(error.code, error.message + PARTLY_APPLIED_NOTE, {
+  return new CronosError(error.code, error.message + PARTLY_APPLIED_ERROR_SUFFIX, {
     cause: error,
     details,
   });

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
-import { checkView } from "./views.ts";
+import { checkViewDefinition } from "./views.ts";
 
 const match = '{$regexMatch: {input: "$s", regex: "a(?R)"}}';
 const unsupported = /\(\?R is not supported/;
 
-test("checkView() refuses a constant pattern that cannot be run, at any depth", () => {
+test("checkViewDefinition() refuses a constant pattern that cannot be run, at any depth", () => {
   const set = `{$set: {n: ${match}}}`;
   const stages = [
     set,
@@ -22,7 +22,7 @@ test("checkView() refuses a constant pattern that cannot be run, at any depth", 
   const place = { fullName: "d.v", isBehind: () => false };
   for (const stage of stages) {
     const view = { viewOn: "a", pipeline: [parseExtendedDocument(stage, { isQuery: true })] };
-    assert.throws(() => checkView(view, place), unsupported, stage);
+    assert.throws(() => checkViewDefinition(view, place), unsupported, stage);
   }
 });
 

@@ -13,7 +13,7 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import type {
   AggregateRequest,
-  BucketRequest,
+  BaseBucketRequest,
   BucketStats,
   DeleteRequest,
   DeleteResult,
@@ -23,7 +23,7 @@ import type {
   FindAndModifyRequest,
   FindAndModifyResult,
   FindRequest,
-  IndexChange,
+  IndexOptionsUpdate,
   InsertRequest,
   InsertResult,
   MaybePromise,
@@ -33,14 +33,14 @@ import type {
 } from "./documents-api.ts";
 
 export type DistinctRequest = FindRequest & { readonly path: string };
-export type ScanRequest = BucketRequest & { readonly node: FilterNode };
-export type FillIndexesRequest = BucketRequest & { readonly definition: Buffer };
+export type ScanRequest = BaseBucketRequest & { readonly node: FilterNode };
+export type BackfillIndexesRequest = BaseBucketRequest & { readonly definition: Buffer };
 
 type Call<Request, Result> = (context: CallContext, request: Request) => MaybePromise<Result>;
 
-export interface DocumentCalls {
-  readonly stats: Call<BucketRequest, BucketStats>;
-  readonly check: Call<BucketRequest, BucketCheckResult>;
+export interface RoutableDocumentOperations {
+  readonly stats: Call<BaseBucketRequest, BucketStats>;
+  readonly check: Call<BaseBucketRequest, BucketCheckResult>;
   readonly insert: Call<InsertRequest, InsertResult>;
   readonly find: Call<FindRequest, DocumentCursor>;
   readonly scan: Call<ScanRequest, DocumentCursor>;
@@ -53,9 +53,9 @@ export interface DocumentCalls {
   readonly findAndModify: Call<FindAndModifyRequest, FindAndModifyResult>;
   readonly explain: Call<ExplainRequest, ExplainResult>;
   readonly searchVectors: Call<VectorSearchRequest, readonly VectorMatch[]>;
-  readonly changeIndex: Call<BucketRequest & IndexChange, void>;
+  readonly changeIndex: Call<BaseBucketRequest & IndexOptionsUpdate, void>;
   /** Builds the indexes of an encoded bucket definition within the caller's transaction. */
-  readonly fillIndexes: Call<FillIndexesRequest, void>;
+  readonly fillIndexes: Call<BackfillIndexesRequest, void>;
 }
 
 /**
@@ -64,7 +64,7 @@ export interface DocumentCalls {
  */
 export type AtomicCallback<T> = (context: CallContext) => MaybePromise<T>;
 
-export interface BatchedWrites<T> {
+export interface WriteBatchTask<T> {
   readonly run: () => MaybePromise<T>;
   /** Whether the client waits for the result. */
   readonly isAcknowledged: boolean;
@@ -72,10 +72,10 @@ export interface BatchedWrites<T> {
 
 /** The engine's interface to documents on other shards, implemented in sharding/documents/. */
 export interface DocumentRouter {
-  readonly calls: DocumentCalls;
+  readonly calls: RoutableDocumentOperations;
   /** Methods without a comment are described in documents.ts. */
   whenDefined(): Promise<void> | undefined;
-  batching<T>(context: CallContext, work: BatchedWrites<T>): MaybePromise<T>;
+  batching<T>(context: CallContext, work: WriteBatchTask<T>): MaybePromise<T>;
   atomically<T>(context: CallContext, bucket: string, work: AtomicCallback<T>): MaybePromise<T>;
   transactionsOf(session: Session): TransactionControl;
   creating<T>(context: CallContext, bucket: string, create: () => T): T;

@@ -25,8 +25,8 @@ const CHECK_MS = 1_000;
 const IDLE_MS_MAX = CHECK_MS * 4 ** 8;
 
 /** The limits on the number and size of the documents that one operation deletes. */
-const PART_DOCUMENTS = 200;
-const PART_BYTES = 1024 * 1024;
+const BATCH_DOCUMENTS = 200;
+const BATCH_BYTES = 1024 * 1024;
 /** The change log is pruned once in this many checks. */
 const PRUNE_CHECKS = 60;
 /**
@@ -194,7 +194,7 @@ export class DocumentMaintenance {
       const { expireAfterSeconds } = now.indexes.find(({ id }) => id === index.id) ?? {};
       if (expireAfterSeconds !== index.expireAfterSeconds) return false;
       const keys = new Set<string>();
-      for (const [row, value] of tx.range(start, end, { limit: PART_DOCUMENTS })) {
+      for (const [row, value] of tx.range(start, end, { limit: BATCH_DOCUMENTS })) {
         keys.add(row.slice(idKeyOffset(row, value)));
       }
       const namespace = { id: bucket.namespaceId, name };
@@ -207,7 +207,7 @@ export class DocumentMaintenance {
           writer.delete(document);
           count++;
           bytes += document.length;
-          if (bytes > PART_BYTES) break;
+          if (bytes > BATCH_BYTES) break;
         }
       });
       tx.useReserve();

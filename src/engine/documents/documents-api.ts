@@ -40,7 +40,7 @@ export interface BucketStats {
 
 export type IndexRequest = IndexDefinition;
 
-export interface IndexChange extends Pick<
+export interface IndexOptionsUpdate extends Pick<
   IndexRequest,
   "expireAfterSeconds" | "isHidden" | "preparesUnique"
 > {
@@ -90,7 +90,7 @@ export interface ShardKeyChange {
 }
 
 /** The fields common to all requests. */
-export interface BucketRequest {
+export interface BaseBucketRequest {
   readonly bucket: string;
   readonly collation?: BsonDocument | undefined;
   /** Values of `$$name` in expressions. */
@@ -108,7 +108,7 @@ export interface BucketRequest {
   readonly keyChange?: ShardKeyChange | undefined;
 }
 
-export interface FindRequest extends BucketRequest {
+export interface FindRequest extends BaseBucketRequest {
   readonly filter?: BsonDocument | undefined;
   readonly sort?: BsonDocument | undefined;
   readonly projection?: BsonDocument | undefined;
@@ -116,7 +116,7 @@ export interface FindRequest extends BucketRequest {
   readonly limit?: number | undefined;
 }
 
-export interface AggregateRequest extends BucketRequest {
+export interface AggregateRequest extends BaseBucketRequest {
   /** The input bucket, or "" if the pipeline reads no collection. */
   readonly bucket: string;
   readonly pipeline: BsonArray;
@@ -156,7 +156,7 @@ export interface RetryableWriteAttempt extends RetryableWriteId {
   readonly mayBeDone: boolean;
 }
 
-export interface InsertRequest extends Pick<BucketRequest, "bucket" | "newIds"> {
+export interface InsertRequest extends Pick<BaseBucketRequest, "bucket" | "newIds"> {
   readonly documents: readonly Buffer[];
   /** Makes the insert retryable. Each document counts as one statement. */
   readonly once?: RetryableWriteAttempt | undefined;
@@ -216,7 +216,7 @@ export interface UpdateResult extends ListedResult {
   readonly isRepeated?: boolean | undefined;
 }
 
-export interface DeleteRequest extends BucketRequest {
+export interface DeleteRequest extends BaseBucketRequest {
   /**
    * Whether the caller found `ids` by running the filter. Such ids are compared without the
    * collation.
@@ -255,7 +255,7 @@ export interface FindAndModifyResult {
   readonly isRepeated?: boolean | undefined;
 }
 
-export interface VectorSearchRequest extends BucketRequest {
+export interface VectorSearchRequest extends BaseBucketRequest {
   /** The field, which must have a vector index. */
   readonly field: string;
   /** The name of the vector index, as given in $vectorSearch. */
@@ -286,11 +286,11 @@ export interface DocumentChange extends Omit<
   /**
    * If a definition changed, `was` is the old definition and `is` the new one, where each exists.
    */
-  readonly was?: ChangedDefinition | undefined;
-  readonly is?: ChangedDefinition | undefined;
+  readonly was?: BucketDefinitionChange | undefined;
+  readonly is?: BucketDefinitionChange | undefined;
 }
 
-export interface ChangedDefinition {
+export interface BucketDefinitionChange {
   readonly options: BucketOptions;
   /** The index that changed, if any. */
   readonly index: IndexRequest | undefined;

@@ -29,13 +29,13 @@ import { readShardIdentity } from "../layout/rows.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import { BucketDefinitions } from "./bucket-definitions.ts";
-import { Buckets } from "./buckets.ts";
-import { BucketChangeFeed, ChangeSignal, watchedScopeOf } from "./change-feeds.ts";
+import { BucketDefinitionService } from "./bucket-definitions.ts";
+import { BucketManager } from "./buckets.ts";
+import { BucketChangeFeed, ChangeFeedNotifier, watchedScopeOf } from "./change-feeds.ts";
 import type {
   AtomicCallback,
-  BatchedWrites,
-  DocumentCalls,
+  WriteBatchTask,
+  RoutableDocumentOperations,
   DocumentRouter,
 } from "./document-calls.ts";
 import type { QueryResourceTrackerDependencies } from "./query-resource-tracker.ts";
@@ -52,7 +52,7 @@ import type {
   FindAndModifyRequest,
   FindAndModifyResult,
   FindRequest,
-  IndexChange,
+  IndexOptionsUpdate,
   IndexInfo,
   IndexRequest,
   InsertRequest,
@@ -66,9 +66,9 @@ import type {
 import { QueryResourceTracker } from "./query-resource-tracker.ts";
 import { DocumentMaintenance } from "./document-maintenance.ts";
 import { IndexBuilder } from "./index-builder.ts";
-import type { CreateIndexesRequest, CreatedIndexes } from "./index-definitions.ts";
-import { IndexRebuilds } from "./index-rebuilds.ts";
-import { createLocalDocumentCalls } from "./local-calls.ts";
+import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
+import { IndexRebuildScheduler } from "./index-rebuilds.ts";
+import { createLocalDocumentOperations } from "./local-calls.ts";
 import { VectorIndexCache } from "./vector-index-cache.ts";
 import { startIndexBuilds, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
 import { andThen, expectSync } from "./maybe-promise.ts";
@@ -82,7 +82,7 @@ import {
 import { RetryableWriteStore } from "./write-receipts.ts";
 import { dropUnfinishedOutBuckets } from "./write-results.ts";
 
-export interface DocumentsDependencies extends QueryResourceTrackerDependencies {
+export interface DocumentServiceDependencies extends QueryResourceTrackerDependencies {
   readonly shard: Shard;
   readonly log: { readonly headTime: number };
   readonly random: Random;
@@ -91,30 +91,30 @@ export interface DocumentsDependencies extends QueryResourceTrackerDependencies 
   readonly namespaceName: (id: number) => string | undefined;
 }
 
-export class Documents extends BucketDefinitions {
+export class DocumentService extends BucketDefinitionService {
   readonly #parts;
-  readonly #localCalls: DocumentCalls;
-  #calls: DocumentCalls;
-  readonly #rebuilds: IndexRebuilds;
+  readonly #localCalls: RoutableDocumentOperations;
+  #calls: RoutableDocumentOperations;
+  readonly #rebuilds: IndexRebuildScheduler;
   readonly #maintenance: DocumentMaintenance;
 
-  constructor(given: DocumentsDependencies) {
-    const signal = new ChangeSignal();
+  constructor(given: DocumentServiceDependencies) {
+    const signal = new ChangeFeedNotifier();
     const changes = new ChangeLog(signal.wake);
     const images = new VectorIndexCache(given);
     const onChanged = (): void => this.#maintenance.changed();
     const use = new QueryResourceTracker(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
     const hooks = { onChanged, isDiskFull, onWritten: () => this.#maintenance.written() };
-    const buckets = new Buckets({ ...given, ...hooks, changes, images, use });
+    const buckets = new BucketManager({ ...given, ...hooks, changes, images, use });
     super(buckets);
     buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
     const receipts = new RetryableWriteStore(given.shard, onChanged);
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
-    this.#rebuilds = new IndexRebuilds(parts, builder);
-    this.#calls = this.#localCalls = createLocalDocumentCalls(this.#parts, this.#rebuilds);
+    this.#rebuilds = new IndexRebuildScheduler(parts, builder);
+    this.#calls = this.#localCalls = createLocalDocumentOperations(this.#parts, this.#rebuilds);
     this.#maintenance = new DocumentMaintenance(parts);
     const rebuild = (tip: ReadView): void => {
       changes.rebuild(tip, given.log.headTime);
@@ -126,7 +126,10 @@ export class Documents extends BucketDefinitions {
     given.shard.attach({ rebuild });
   }
 
-  /** This shard's dependencies and local `DocumentCalls`, for use by a `DocumentRouter`. */
+  /**
+   * This shard's dependencies and local `RoutableDocumentOperations`, for use by a
+   * `DocumentRouter`.
+   */
   get shardParts() {
     return { parts: this.#parts, calls: this.#localCalls };
   }
@@ -148,7 +151,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Sets the calls that a follower uses to serve reads. */
-  readThrough(calls: DocumentCalls): void {
+  readThrough(calls: RoutableDocumentOperations): void {
     this.#calls = calls;
   }
 
@@ -195,7 +198,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Like counts(), but includes the cursors on other shards. */
-  async countsOfAllShards(): Promise<ReturnType<Documents["counts"]>> {
+  async countsOfAllShards(): Promise<ReturnType<DocumentService["counts"]>> {
     const elsewhere = (await this.#parts.buckets.router?.countRemoteCursors()) ?? 0;
     const own = this.counts();
     return { ...own, documentCursors: own.documentCursors + elsewhere };
@@ -256,7 +259,7 @@ export class Documents extends BucketDefinitions {
   /**
    * Runs a sequence of writes in which no write waits for the previous write's fsync on any shard.
    */
-  batching<T>(context: CallContext, work: BatchedWrites<T>): MaybePromise<T> {
+  batching<T>(context: CallContext, work: WriteBatchTask<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router === undefined || context.transaction !== undefined) return work.run();
     return router.batching(context, work);
@@ -287,7 +290,7 @@ export class Documents extends BucketDefinitions {
     context: CallContext,
     bucket: string,
     indexes: readonly IndexRequest[],
-  ): MaybePromise<CreatedIndexes> {
+  ): MaybePromise<CreateIndexesResult> {
     return this.createIndexesWithin(context, { bucket, indexes });
   }
 
@@ -297,7 +300,7 @@ export class Documents extends BucketDefinitions {
   createIndexesWithin(
     context: CallContext,
     request: CreateIndexesRequest,
-  ): MaybePromise<CreatedIndexes> {
+  ): MaybePromise<CreateIndexesResult> {
     const create = () => createIndexes(this.#parts, context, request);
     return this.creating(context, request.bucket, create);
   }
@@ -328,7 +331,11 @@ export class Documents extends BucketDefinitions {
     return dropIndexes(this.#parts, context, { bucket, index });
   }
 
-  changeIndex(context: CallContext, bucket: string, change: IndexChange): MaybePromise<void> {
+  changeIndex(
+    context: CallContext,
+    bucket: string,
+    change: IndexOptionsUpdate,
+  ): MaybePromise<void> {
     return this.#calls.changeIndex(context, { ...change, bucket });
   }
 
@@ -408,8 +415,8 @@ export class Documents extends BucketDefinitions {
     } catch (error) {
       if (!isNotSupportedOnView(error) || "pipeline" in request) throw error;
       const { isRun, isCount = false } = request;
-      const ofView = isCount ? countAsAggregation(request) : findAsAggregation(request);
-      return this.#calls.explain(context, { ...ofView, isRun, isCount });
+      const viewAggregation = isCount ? countAsAggregation(request) : findAsAggregation(request);
+      return this.#calls.explain(context, { ...viewAggregation, isRun, isCount });
     }
   }
 

@@ -10,7 +10,7 @@ import type { SingleRangePlan } from "../../models/documents/plan/single-range-p
 import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentCursor } from "./documents-api.ts";
-import type { DocumentSelection } from "./selection.ts";
+import type { DocumentQueryExecutor } from "./selection.ts";
 
 const FEW_DOCUMENTS = 2;
 /** Larger documents use the general path, because filtering them may take long. */
@@ -20,7 +20,7 @@ const DOCUMENT_BYTES_MAX = 64 * 1024;
 export function tryEqualityLookup(
   view: ReadView,
   bucket: Bucket,
-  { filter, counts }: DocumentSelection,
+  { filter, counts }: DocumentQueryExecutor,
 ): readonly Buffer[] | undefined {
   for (const plan of equalityPlans(bucket, filter.node)) {
     const candidates = candidatesOf(view, bucket, plan);

@@ -4,13 +4,13 @@ import { bson, documentOf, toPlain } from "../../../test/support/documents-fixtu
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Documents } from "./documents.ts";
+import type { DocumentService } from "./documents.ts";
 
 /**
  * Returns a query's stages and the numbers of keys examined, documents examined and documents
  * returned.
  */
-function explainer(documents: Documents, session: Session) {
+function explainer(documents: DocumentService, session: Session) {
   return async (filter: object, more: object = {}): Promise<string> => {
     const request = { bucket: "b", filter: documentOf({ ...filter }), isRun: true, ...more };
     const told = await documents.explain(session.context, request);

@@ -14,9 +14,9 @@ import { compileAggregate, isCountOnlyPipeline } from "./aggregate-documents.ts"
 import type { ExplainRequest, ExplainResult, MaybePromise } from "./documents-api.ts";
 import { findVectorSearchIndex, runVectorSearchStage } from "./find-vectors.ts";
 import type { VectorStageContext, VectorSearchDependencies } from "./find-vectors.ts";
-import { compileRead } from "./read-documents.ts";
+import { compileFindQuery } from "./read-documents.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
-import { DocumentSelection } from "./selection.ts";
+import { DocumentQueryExecutor } from "./selection.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export function explainDocumentQuery(
@@ -63,7 +63,7 @@ export function explainDocumentQuery(
 }
 
 interface Query {
-  readonly selection: DocumentSelection;
+  readonly selection: DocumentQueryExecutor;
   readonly asked: {
     readonly sort?: BsonDocument | undefined;
     readonly skip?: number | undefined;
@@ -80,13 +80,13 @@ function queryOf(
   request: ExplainRequest,
 ): Query {
   if (!("pipeline" in request)) {
-    const { selection } = compileRead(parts, context, request);
+    const { selection } = compileFindQuery(parts, context, request);
     return { selection, asked: request, isCount: request.isCount === true };
   }
   const { bucket, environment, pipeline } = compileAggregate(parts, context, request);
   if (pipeline.start.kind === "vectors") {
     const { query } = pipeline.start;
-    const selection = new DocumentSelection(bucket, { filter: query.filter }, environment);
+    const selection = new DocumentQueryExecutor(bucket, { filter: query.filter }, environment);
     const current = { images: parts.images, context };
     const vectors = {
       query,
@@ -97,7 +97,11 @@ function queryOf(
     return { selection, asked: {}, isCount: false, vectors };
   }
   const start = pipeline.start.kind === "documents" ? pipeline.start : {};
-  const selection = new DocumentSelection(bucket, { ...start, hint: request.hint }, environment);
+  const selection = new DocumentQueryExecutor(
+    bucket,
+    { ...start, hint: request.hint },
+    environment,
+  );
   return { selection, asked: start, isCount: isCountOnlyPipeline(pipeline) };
 }
 
@@ -116,11 +120,11 @@ function findPlans({ selection, asked }: Query, view: ReadView): ExplainResult {
 
 function vectorPlans(
   { query, bucket }: NonNullable<Query["vectors"]>,
-  ofFilter: ExplainResult,
+  filterPlans: ExplainResult,
 ): ExplainResult {
   const { index: indexName, field: path, count: limit, filter } = query;
   const isThere = bucket !== undefined && findVectorSearchIndex(bucket, query) !== undefined;
-  const input = filter === undefined ? {} : { filter, inputStage: ofFilter.winningPlan };
+  const input = filter === undefined ? {} : { filter, inputStage: filterPlans.winningPlan };
   const search = stage("VECTOR_SEARCH", { indexName, path, limit, exact: true, ...input });
   return { winningPlan: isThere ? search : stage("EOF"), rejectedPlans: [] };
 }
@@ -152,7 +156,7 @@ interface ReadStages {
 }
 
 function readStages(
-  selection: DocumentSelection,
+  selection: DocumentQueryExecutor,
   plan: Plan | undefined,
   view: ReadView,
 ): ReadStages {

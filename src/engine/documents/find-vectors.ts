@@ -17,8 +17,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise, VectorSearchRequest } from "./documents-api.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
-import { createQueryContext, DocumentSelection } from "./selection.ts";
-import type { SelectionContext } from "./selection.ts";
+import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
+import type { QueryContextWithCounters } from "./selection.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";
 
@@ -29,7 +29,7 @@ export type VectorSearchDependencies = DocumentReadDependencies & {
 /** The maximum total size of the documents that one search returns. */
 const RESULT_BYTES_MAX = 256 * 1024 * 1024;
 
-export function findVectors(
+export function findNearestDocuments(
   parts: VectorSearchDependencies,
   context: CallContext,
   request: VectorSearchRequest,
@@ -79,7 +79,7 @@ function tooLarge(count: number): Error {
 
 export interface VectorStageContext {
   readonly bucket: Bucket | undefined;
-  readonly environment: SelectionContext;
+  readonly environment: QueryContextWithCounters;
   /**
    * Access to the in-memory vector indexes. Omitted if the view may be older than the session's
    * current state.
@@ -126,10 +126,10 @@ interface VectorIndex {
 }
 
 function searchIn(
-  place: VectorIndex & { readonly bucket: Bucket; readonly environment: SelectionContext },
+  target: VectorIndex & { readonly bucket: Bucket; readonly environment: QueryContextWithCounters },
   query: Pick<VectorSearchRequest, "vector" | "count" | "filter" | "scoreMin" | "candidatesMax">,
 ): VectorSearch {
-  const { bucket, environment, index, definition } = place;
+  const { bucket, environment, index, definition } = target;
   const { vector, count, scoreMin = Number.NEGATIVE_INFINITY, filter, candidatesMax } = query;
   const { distance, dimensions } = definition;
   if (vector.length !== dimensions) {
@@ -141,7 +141,7 @@ function searchIn(
   if (ready === undefined) {
     throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
   }
-  const selection = new DocumentSelection(bucket, { filter }, environment);
+  const selection = new DocumentQueryExecutor(bucket, { filter }, environment);
   return {
     bucketId: bucket.id,
     indexId: index.id,

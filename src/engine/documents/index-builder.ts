@@ -38,7 +38,7 @@ import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import { isDocumentError } from "./insert-documents.ts";
+import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
@@ -143,7 +143,7 @@ export class IndexBuilder {
   }
 
   #notifyFilled(indexId: number): void {
-    for (const tell of this.#builds.get(indexId)?.onFilled.splice(0) ?? []) tell();
+    for (const notify of this.#builds.get(indexId)?.onFilled.splice(0) ?? []) notify();
   }
 
   async close(): Promise<void> {
@@ -166,22 +166,22 @@ export class IndexBuilder {
         if (!isBuiltElsewhere) await this.#buildOnOtherShards(indexId, name);
         isBuiltElsewhere = true;
         shard.crossShard?.requireDocuments?.();
-        const place = shard.run((tx) => {
+        const buildTarget = shard.run((tx) => {
           const found = this.#find(tx, indexId, name);
           return found && { ...found, isDone: this.#slice(tx, found) };
         });
-        if (place === undefined) throw dropped();
-        const { state, error = "" } = place.index;
+        if (buildTarget === undefined) throw dropped();
+        const { state, error = "" } = buildTarget.index;
         if (state === "failed") throw mqlError("CannotCreateIndex", error);
-        name = place.bucket;
-        if (place.isDone) return await shard.tipDurable();
-        if (!isIncompleteUniqueIndex(shard.tip, place.index)) this.#notifyFilled(indexId);
+        name = buildTarget.bucket;
+        if (buildTarget.isDone) return await shard.tipDurable();
+        if (!isIncompleteUniqueIndex(shard.tip, buildTarget.index)) this.#notifyFilled(indexId);
       } catch (error) {
         if (error instanceof RowsLockedError) {
           locked.push(error);
           continue;
         }
-        if (isDocumentError(error)) await this.#fail(indexId, error.message);
+        if (isPerDocumentError(error)) await this.#fail(indexId, error.message);
         if (!isTransient(error)) throw error;
         this.#notifyFilled(indexId);
         await this.#pause(error);
@@ -235,8 +235,8 @@ export class IndexBuilder {
   }
 
   /** Runs the build for one time slice. Returns true when the build is finished. */
-  #slice(tx: Transaction, place: BuildTarget): boolean {
-    const { bucket, index } = place;
+  #slice(tx: Transaction, buildTarget: BuildTarget): boolean {
+    const { bucket, index } = buildTarget;
     if (index.state !== "building" && !hasDuplicates(index)) return true;
     if (index.hasStaleEntries === true) {
       dropStaleEntries(tx, this.#parts.buckets.catalog, bucket);
@@ -245,7 +245,7 @@ export class IndexBuilder {
     const namespace = this.#namespaceOf(bucket);
     let duplicate: string | undefined;
     try {
-      const last = this.#advance(tx, place);
+      const last = this.#advance(tx, buildTarget);
       if (last !== undefined) {
         if (last !== "") tx.put(indexBuildKey(index.id), Buffer.from(last, "latin1"));
         return false;
@@ -254,7 +254,7 @@ export class IndexBuilder {
       const isDuplicate = isCronosError(error) && mongoCodeOf(error) === mongoCodes.DuplicateKey;
       if (!isDuplicate || !wasInUse(index)) throw error;
       duplicate = error.message.slice(0, ERROR_LENGTH_MAX);
-      const warning = `Unique index ${this.#nameOf(place)} ${HAS_DUPLICATES}: ${duplicate}`;
+      const warning = `Unique index ${this.#nameOf(buildTarget)} ${HAS_DUPLICATES}: ${duplicate}`;
       tx.onDurable(() => this.#parts.warn(warning));
     }
     finishIndexBuild(this.#parts, tx, { namespace, bucket, index, duplicate });
@@ -265,8 +265,8 @@ export class IndexBuilder {
    * Adds or checks entries. Returns the new checkpoint, "" if the checkpoint is unchanged, or
    * undefined if the build is finished.
    */
-  #advance(tx: Transaction, place: BuildTarget): string | undefined {
-    const { bucket, index } = place;
+  #advance(tx: Transaction, buildTarget: BuildTarget): string | undefined {
+    const { bucket, index } = buildTarget;
     const { clock, buckets } = this.#parts;
     const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
     const isOver = (): boolean => clock.monotonic() > deadline;
@@ -282,7 +282,8 @@ export class IndexBuilder {
         );
         return key === undefined ? undefined : UNIQUE_CHECK_MARKER + key;
       }
-      if (hasIndexEntries(index)) return this.#fill(tx, { ...place, reached }, { writer, isOver });
+      if (hasIndexEntries(index))
+        return this.#fill(tx, { ...buildTarget, reached }, { writer, isOver });
       // Fill a vector index directly, without sorted batches, because its rows are in the same
       // order as the documents.
       const start = reached === undefined ? head : `${head}${reached}\0`;
@@ -321,15 +322,15 @@ export class IndexBuilder {
   async #fail(indexId: number, error: string): Promise<void> {
     const isAwaited = (this.#builds.get(indexId)?.waiters.length ?? 0) > 0;
     const kept = await this.#parts.shard.execute((tx) => {
-      const place = this.#find(tx, indexId, undefined);
-      if (place === undefined) return undefined;
-      const { bucket, index } = place;
+      const buildTarget = this.#find(tx, indexId, undefined);
+      if (buildTarget === undefined) return undefined;
+      const { bucket, index } = buildTarget;
       const { catalog } = this.#parts.buckets;
       dropIndexEntries(tx, index.id);
       const isKept = !isAwaited || wasInUse(index);
       const failed = withBuildOutcome(index, "failed", error);
       catalog.save(tx, isKept ? withIndex(bucket, failed) : withoutIndex(bucket, index.id));
-      return isKept ? place : undefined;
+      return isKept ? buildTarget : undefined;
     });
     if (kept === undefined) return;
     const isRebuild = wasInUse(kept.index);
@@ -346,20 +347,20 @@ function wasInUse(index: Index): boolean {
 export function finishIndexBuild(
   { buckets }: DocumentWriteDependencies,
   tx: Transaction,
-  place: BuildTarget & {
+  buildTarget: BuildTarget & {
     readonly namespace: SessionNamespace;
     readonly duplicate?: string | undefined;
   },
 ): void {
   const { catalog } = buckets;
-  const { namespaceId, name } = place.bucket;
+  const { namespaceId, name } = buildTarget.bucket;
   const bucket = catalog.find(tx, namespaceId, name) as Bucket;
-  const index = bucket.indexes.find(({ id }) => id === place.index.id) as Index;
-  const ready = withBuildOutcome(index, "ready", place.duplicate);
+  const index = bucket.indexes.find(({ id }) => id === buildTarget.index.id) as Index;
+  const ready = withBuildOutcome(index, "ready", buildTarget.duplicate);
   catalog.save(tx, withIndex(bucket, ready));
   dropIndexBuildRows(tx, index.id);
   if (wasInUse(index) || searchIndexNameOf(index) !== undefined) return;
-  const target = { namespace: place.namespace, bucket };
+  const target = { namespace: buildTarget.namespace, bucket };
   buckets.recordDefinitionChange(tx, target, { kind: "createIndexes", is: { index: ready } });
 }
 

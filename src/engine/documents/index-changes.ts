@@ -15,7 +15,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { IndexChange, MaybePromise } from "./documents-api.ts";
+import type { IndexOptionsUpdate, MaybePromise } from "./documents-api.ts";
 import { requireIndex } from "./index-definitions.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
@@ -45,17 +45,17 @@ export class IndexOptionUpdater {
     this.#parts = parts;
   }
 
-  change(context: CallContext, name: string, change: IndexChange): MaybePromise<void> {
-    const place = context.write((tx) => this.#find(tx, context, { name, change }));
-    if (this.#searched.has(place.index.id)) {
-      const text = `Index '${place.index.name}' cannot be changed while it is being made unique`;
+  change(context: CallContext, name: string, change: IndexOptionsUpdate): MaybePromise<void> {
+    const target = context.write((tx) => this.#find(tx, context, { name, change }));
+    if (this.#searched.has(target.index.id)) {
+      const text = `Index '${target.index.name}' cannot be changed while it is being made unique`;
       throw mqlError("ConflictingOperationInProgress", text);
     }
     const save = (): void => {
       if (change.isDryRun === true) return;
       context.write((tx) => {
         const { bucket, index } = this.#find(tx, context, { name, change });
-        if (index.id !== place.index.id) {
+        if (index.id !== target.index.id) {
           throw mqlError("IndexNotFound", "The index was dropped while it was made unique");
         }
         const now = changed(index, change);
@@ -65,19 +65,19 @@ export class IndexOptionUpdater {
         buckets.recordDefinitionChange(tx, { namespace: context.namespace, bucket }, modification);
       });
     };
-    const isKnownUnique = place.index.isUnique && !hasDuplicates(place.index);
+    const isKnownUnique = target.index.isUnique && !hasDuplicates(target.index);
     if (change.isUnique !== true || isKnownUnique) return save();
-    if (!place.index.isUnique) checkPrepared(place.index);
-    this.#searched.add(place.index.id);
-    return this.#checkEntries(context, place)
+    if (!target.index.isUnique) checkPrepared(target.index);
+    this.#searched.add(target.index.id);
+    return this.#checkEntries(context, target)
       .then(save)
-      .finally(() => this.#searched.delete(place.index.id));
+      .finally(() => this.#searched.delete(target.index.id));
   }
 
   #find(
     tx: Transaction,
     context: CallContext,
-    { name, change }: { readonly name: string; readonly change: IndexChange },
+    { name, change }: { readonly name: string; readonly change: IndexOptionsUpdate },
   ): IndexInBucket {
     const bucket = this.#parts.buckets.get(tx, context, name);
     return { bucket, index: requireIndex(bucket, change.index) };
@@ -87,8 +87,8 @@ export class IndexOptionUpdater {
   async #checkEntries(context: CallContext, { bucket, index }: IndexInBucket): Promise<void> {
     // Skip text and geo indexes, which have no `fields` and do not enforce uniqueness.
     if (index.fields.length === 0) return;
-    const place = { bucketId: bucket.id, indexId: index.id };
-    const open = (view: ReadView) => findDuplicates(view, place);
+    const target = { bucketId: bucket.id, indexId: index.id };
+    const open = (view: ReadView) => findDuplicates(view, target);
     let groups: BsonValue[][] = [];
     let bytes = 0;
     const take = ({ id, isFirst }: DuplicateKeyDocument): ReadDecision => {
@@ -127,7 +127,7 @@ function checkPrepared({ key, name, state, preparesUnique }: Index): void {
   throw mqlError("ConflictingOperationInProgress", text);
 }
 
-function changed(index: Index, change: IndexChange): Index {
+function changed(index: Index, change: IndexOptionsUpdate): Index {
   const { expireAfterSeconds = index.expireAfterSeconds, isHidden = index.isHidden } = change;
   const { isUnique = index.isUnique, preparesUnique = index.preparesUnique } = change;
   const isPrepared = preparesUnique && !isUnique;

@@ -42,19 +42,19 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { FillIndexesRequest } from "./document-calls.ts";
+import type { BackfillIndexesRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
 import { withConflictChecks } from "./buckets.ts";
 import type { IndexBuilder } from "./index-builder.ts";
-import { isDocumentError } from "./insert-documents.ts";
+import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 
 export interface IndexDependencies extends DocumentWriteDependencies {
   readonly builder: IndexBuilder;
 }
 
-export interface CreatedIndexes {
+export interface CreateIndexesResult {
   readonly before: number;
   readonly after: number;
   readonly isNewBucket: boolean;
@@ -68,7 +68,7 @@ export function createIndexes(
   parts: IndexDependencies,
   context: CallContext,
   { bucket, indexes, maxTimeMs }: CreateIndexesRequest,
-): MaybePromise<CreatedIndexes> {
+): MaybePromise<CreateIndexesResult> {
   const { ids, added, ...created } = addIndexes(parts, context, { bucket, indexes });
   if (ids.length === 0) return created;
   const run = context.transaction === undefined ? build : buildInTransaction;
@@ -124,7 +124,7 @@ async function build(
     // Drop the new indexes only after a timeout, a full disk or a document error. After other
     // errors, such as a shutdown, the builds resume later.
     const isAtLimit = isCronosError(error, "TIMEOUT") || isCronosError(error, "DISK_FULL");
-    if (!isDocumentError(error) && !isAtLimit) throw error;
+    if (!isPerDocumentError(error) && !isAtLimit) throw error;
     const left = parts.buckets.find(parts.shard.tip, context, bucket)?.indexes ?? [];
     for (const { id, name } of left) {
       if (added.includes(id)) dropIndexes(parts, context, { bucket, index: name });
@@ -153,7 +153,7 @@ async function buildInTransaction(
   } catch (error) {
     if (transaction.endedBy !== undefined) throw error;
     const isTooLarge = mongoCodeOf(error) === mongoCodes.OperationNotSupportedInTransaction;
-    const isKept = keepsFailed && isDocumentError(error) && !isTooLarge;
+    const isKept = keepsFailed && isPerDocumentError(error) && !isTooLarge;
     const left = added.reduce((now, index) => {
       if (!isKept) return withoutIndex(now, index.id);
       return withIndex(now, withBuildOutcome(index, "failed", error.message));
@@ -168,10 +168,10 @@ async function buildInTransaction(
 }
 
 /** Performs one shard's part of buildInTransaction(). */
-export function fillIndexes(
+export function backfillIndexesOnShard(
   parts: DocumentWriteDependencies,
   context: CallContext,
-  request: FillIndexesRequest,
+  request: BackfillIndexesRequest,
 ): void {
   const { buckets } = parts;
   const { bucket: name, definition } = request;
@@ -208,7 +208,7 @@ function addIndexes(
   parts: IndexDependencies,
   context: CallContext,
   { bucket: name, indexes, keepsFailed = false }: CreateIndexesRequest,
-): CreatedIndexes & Pick<Builds, "ids" | "added"> {
+): CreateIndexesResult & Pick<Builds, "ids" | "added"> {
   const { buckets } = parts;
   const namespace = buckets.namespaceToWrite(context);
   return writeChecked(context, (tx) => {
@@ -236,10 +236,10 @@ function addIndexes(
         throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(now, index));
       if (searchIndexNameOf(index) === undefined) added.push(index.id);
-      const place = { namespace, name, index };
+      const target = { namespace, name, index };
       if (!isSmall && readsDocuments(index)) ids.push(index.id);
-      else if (keepsFailed) buildOrFail(parts, tx, place);
-      else buildSynchronously(parts, tx, place);
+      else if (keepsFailed) buildOrFail(parts, tx, target);
+      else buildSynchronously(parts, tx, target);
       now = buckets.findIn(tx, namespace, name) as Bucket;
     }
     const count = (each: Bucket): number => partsOf(each, undefined).length + 1;
@@ -296,31 +296,31 @@ interface NewIndex {
   readonly index: Index;
 }
 
-function buildOrFail(parts: IndexDependencies, tx: Transaction, place: NewIndex): void {
+function buildOrFail(parts: IndexDependencies, tx: Transaction, target: NewIndex): void {
   try {
-    tx.savepoint(() => buildSynchronously(parts, tx, place));
+    tx.savepoint(() => buildSynchronously(parts, tx, target));
   } catch (error) {
-    if (!isDocumentError(error)) throw error;
+    if (!isPerDocumentError(error)) throw error;
     const { buckets } = parts;
-    const bucket = buckets.findIn(tx, place.namespace, place.name) as Bucket;
-    const failed = { ...place.index, state: "failed", error: error.message } as const;
+    const bucket = buckets.findIn(tx, target.namespace, target.name) as Bucket;
+    const failed = { ...target.index, state: "failed", error: error.message } as const;
     buckets.catalog.save(tx, withIndex(bucket, failed));
   }
 }
 
-function buildSynchronously(parts: IndexDependencies, tx: Transaction, place: NewIndex): void {
-  const { namespace, name, index } = place;
+function buildSynchronously(parts: IndexDependencies, tx: Transaction, target: NewIndex): void {
+  const { namespace, name, index } = target;
   const bucket = parts.buckets.findIn(tx, namespace, name) as Bucket;
-  if (readsDocuments(index)) addAllEntries(parts, tx, place);
+  if (readsDocuments(index)) addAllEntries(parts, tx, target);
   finishIndexBuild(parts, tx, { namespace, bucket, index });
 }
 
 function addAllEntries(
   { buckets }: DocumentWriteDependencies,
   tx: Transaction,
-  place: NewIndex,
+  target: NewIndex,
 ): void {
-  const { namespace, name, index } = place;
+  const { namespace, name, index } = target;
   const bucket = buckets.findIn(tx, namespace, name) as Bucket;
   buckets.write(tx, { namespace, bucket }, (writer) => {
     const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
@@ -339,7 +339,7 @@ export function listIndexes(
   const bucket = parts.buckets.get(view, context, name);
   const known = listed.get(bucket);
   if (known !== undefined) return known;
-  const ofAllParts = (index: Index): number => {
+  const overallProgress = (index: Index): number => {
     const elsewhere = parts.buckets.router?.progressOf(index.id) ?? 0;
     const { shards } = placementOf(bucket);
     return Math.min(1, (indexBuildProgress(view, bucket, index) + elsewhere) / shards.length);
@@ -347,7 +347,7 @@ export function listIndexes(
   const indexes = bucket.indexes.map((index) => ({
     ...index,
     isMultikey: index.fields.some(({ isMultikey }) => isMultikey),
-    progress: index.state === "ready" ? 1 : ofAllParts(index),
+    progress: index.state === "ready" ? 1 : overallProgress(index),
   }));
   if (indexes.every(({ state }) => state === "ready")) listed.set(bucket, indexes);
   return indexes;
@@ -369,7 +369,11 @@ export function indexBuildProgress(view: ReadView, bucket: Bucket, index: Index)
   if (first === undefined || last === undefined) return 0;
   const share = (at: string | undefined): number => {
     if (at === undefined) return 0;
-    return shareOf(first[0].slice(ROW_PREFIX_BYTES), last[0].slice(ROW_PREFIX_BYTES), at);
+    return fractionBetweenKeys(
+      first[0].slice(ROW_PREFIX_BYTES),
+      last[0].slice(ROW_PREFIX_BYTES),
+      at,
+    );
   };
   return (share(written) + share(lastIdReadByBatch(view, index.id) ?? written)) / 2;
 }
@@ -380,7 +384,7 @@ const KEY_DIGITS = 6;
  * Returns the position of `at` between two keys, from 0 to 1, using the bytes after their common
  * prefix.
  */
-function shareOf(first: string, last: string, at: string): number {
+function fractionBetweenKeys(first: string, last: string, at: string): number {
   let common = 0;
   while (common < first.length && first[common] === last[common]) common++;
   const number = (key: string): number => {

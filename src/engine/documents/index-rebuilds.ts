@@ -16,7 +16,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderDependencies } from "./index-builder.ts";
-import { isDocumentError } from "./insert-documents.ts";
+import { isPerDocumentError } from "./insert-documents.ts";
 
 /**
  * The maximum number of concurrent rebuilds. Each takes a few milliseconds of every event loop
@@ -40,7 +40,7 @@ export interface RebuildWaitOptions {
   readonly isWhole: boolean;
 }
 
-export class IndexRebuilds {
+export class IndexRebuildScheduler {
   readonly #parts: IndexBuilderDependencies;
   readonly #builder: IndexBuilder;
   /** The number of running rebuild loops. It is usually 0, and then writes skip all checks. */
@@ -56,14 +56,14 @@ export class IndexRebuilds {
   /** Starts the rebuilds. Must be called only on a leader, before its first write. */
   start(): void {
     const { buckets, shard, warn } = this.#parts;
-    const places: RebuildTarget[] = [];
+    const targets: RebuildTarget[] = [];
     for (const bucket of Array.from(buckets.catalog.list(shard.tip))) {
       if (bucket.indexes.some((index) => index.hasStaleEntries)) this.#dropStale(bucket);
       for (const index of bucket.indexes) {
-        if (index.isRebuilding === true || hasDuplicates(index)) places.push({ bucket, index });
+        if (index.isRebuilding === true || hasDuplicates(index)) targets.push({ bucket, index });
       }
     }
-    const rebuilt = places.map(({ index }) => index).filter((index) => index.isRebuilding);
+    const rebuilt = targets.map(({ index }) => index).filter((index) => index.isRebuilding);
     const collated = rebuilt.filter(({ fields }) => fields.length > 0).length;
     const report = (kind: string, count: number): void => {
       const reason = "another version of CronosDB or Node.js wrote them";
@@ -73,9 +73,9 @@ export class IndexRebuilds {
     report("text and geo indexes", rebuilt.length - collated);
     // The list is consumed from its end. Unique indexes are rebuilt first because writes wait for
     // them.
-    places.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));
-    const queues = Math.min(RUNNING_MAX, places.length);
-    for (let queue = 0; queue < queues; queue++) void this.#run(places);
+    targets.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));
+    const queues = Math.min(RUNNING_MAX, targets.length);
+    for (let queue = 0; queue < queues; queue++) void this.#run(targets);
   }
 
   close(): void {
@@ -91,9 +91,9 @@ export class IndexRebuilds {
     // Run at once if nothing is being rebuilt, or in a transaction, which would still read its old
     // snapshot after waiting.
     if (this.#running === 0 || !context.isAutocommit) return run();
-    const places = this.#incomplete(context, write.bucket);
-    if (places.length === 0) return run();
-    const later = (): Promise<T> => this.#wait(places, write).then(run);
+    const targets = this.#incomplete(context, write.bucket);
+    if (targets.length === 0) return run();
+    const later = (): Promise<T> => this.#wait(targets, write).then(run);
     if (!write.isWhole) return later();
     const retry = (error: unknown): Promise<T> => {
       if (isCronosError(error, "OVERLOADED")) return later();
@@ -120,14 +120,18 @@ export class IndexRebuilds {
     dropped.catch(() => {});
   }
 
-  async #run(places: RebuildTarget[]): Promise<void> {
+  async #run(targets: RebuildTarget[]): Promise<void> {
     this.#running++;
-    for (let place = places.pop(); place !== undefined && !this.#isClosed; place = places.pop()) {
-      const { bucket, index } = place;
+    for (
+      let target = targets.pop();
+      target !== undefined && !this.#isClosed;
+      target = targets.pop()
+    ) {
+      const { bucket, index } = target;
       await this.#builder.build(index.id, bucket).catch((error: unknown) => {
         // Stay silent during shutdown, and for errors that a document caused, which the builder has
         // already logged.
-        if (this.#isClosed || isDocumentError(error) || isCronosError(error, "CLOSED")) return;
+        if (this.#isClosed || isPerDocumentError(error) || isCronosError(error, "CLOSED")) return;
         const { message } = toCronosError(error);
         this.#parts.warn(`Rebuild of index '${index.name}' of ${bucket.name} stopped: ${message}`);
       });
@@ -149,12 +153,12 @@ export class IndexRebuilds {
    * the write then fails with its own error.
    */
   async #wait(
-    places: readonly RebuildTarget[],
+    targets: readonly RebuildTarget[],
     { maxTimeMs = 0 }: RebuildWaitOptions,
   ): Promise<void> {
     if (this.#waiting >= WAITING_MAX) return;
     this.#waiting++;
-    const filled = places.map(({ bucket, index }) => this.#builder.whenFilled(index.id, bucket));
+    const filled = targets.map(({ bucket, index }) => this.#builder.whenFilled(index.id, bucket));
     const all = Promise.all(filled);
     await (maxTimeMs > 0 ? awaitWithTimeout(this.#parts.clock, maxTimeMs, all) : all);
     this.#waiting--;

@@ -18,8 +18,8 @@ import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { documentIdOf } from "./buckets.ts";
-import type { Buckets } from "./buckets.ts";
-import { finishSteppedWrite } from "./committed-in-steps.ts";
+import type { BucketManager } from "./buckets.ts";
+import { awaitMultiCommitWrite } from "./committed-in-steps.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type {
   FailedStatement,
@@ -40,7 +40,7 @@ const OPERATION_BYTES = 1024 * 1024;
 export interface DocumentWriteDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly buckets: Buckets;
+  readonly buckets: BucketManager;
   readonly receipts: RetryableWriteStore;
   /** The query memory that large intermediate values of expressions count against. */
   readonly memory?: SharedMemoryBudget | undefined;
@@ -51,7 +51,7 @@ export function insertDocuments(
   context: CallContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
-  const insert = new Insert(parts, context, request);
+  const insert = new InsertExecution(parts, context, request);
   return andThen(insert.validate(), () => {
     if (request.isAtomic === true) {
       return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
@@ -61,12 +61,13 @@ export function insertDocuments(
 }
 
 /** Returns true if an error concerns one document rather than the whole database. */
-export function isDocumentError(error: unknown): error is CronosError {
-  const isOfInput = isCronosError(error, "INVALID_ARGUMENT") || isCronosError(error, "TOO_LARGE");
-  return isOfInput || isCronosError(error, "ALREADY_EXISTS");
+export function isPerDocumentError(error: unknown): error is CronosError {
+  const isInputError =
+    isCronosError(error, "INVALID_ARGUMENT") || isCronosError(error, "TOO_LARGE");
+  return isInputError || isCronosError(error, "ALREADY_EXISTS");
 }
 
-class Insert {
+class InsertExecution {
   /** The monotonic time at which validation and waiting for locks time out. */
   readonly deadline: number | undefined;
   readonly #parts: DocumentWriteDependencies;
@@ -128,7 +129,7 @@ class Insert {
       } catch (error) {
         // Ignore an error that concerns only this document, because it is thrown again when the
         // document is written.
-        if (!isDocumentError(error)) throw error;
+        if (!isPerDocumentError(error)) throw error;
       }
     }
   }
@@ -146,7 +147,7 @@ class Insert {
       throw this.#inserted > 0 && this.#context.isAutocommit ? partlyAppliedError(error) : error;
     }
     const rest = this.#parts.shard.longWrites.run(() => this.#runRemaining());
-    return finishSteppedWrite(this.#context, rest, () => this.#inserted > 0);
+    return awaitMultiCommitWrite(this.#context, rest, () => this.#inserted > 0);
   }
 
   /** Inserts for one time slice. Returns true when all documents have been processed. */
@@ -227,7 +228,7 @@ class Insert {
    * transaction, as exceeding a size limit does.
    */
   #checkRecoverable(error: unknown): void {
-    if (!isDocumentError(error)) throw error;
+    if (!isPerDocumentError(error)) throw error;
     this.#context.throwIfEnded();
   }
 

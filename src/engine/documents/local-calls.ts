@@ -1,11 +1,11 @@
-/** Implements `DocumentCalls` for the documents that are stored on this shard. */
+/** Implements `RoutableDocumentOperations` for the documents that are stored on this shard. */
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { aggregate, distinctValuesOfPipeline, scanDocuments } from "./aggregate-documents.ts";
+import { runAggregation, distinctValuesOfPipeline, scanDocuments } from "./aggregate-documents.ts";
 import { bucketNotFoundError } from "./buckets.ts";
-import type { DocumentCalls } from "./document-calls.ts";
+import type { RoutableDocumentOperations } from "./document-calls.ts";
 import type {
   BucketStats,
   FindRequest,
@@ -13,11 +13,11 @@ import type {
   UpdateOrDeleteRequest,
 } from "./documents-api.ts";
 import { explainDocumentQuery } from "./explain.ts";
-import { findVectors } from "./find-vectors.ts";
+import { findNearestDocuments } from "./find-vectors.ts";
 import type { VectorSearchDependencies } from "./find-vectors.ts";
 import { IndexOptionUpdater } from "./index-changes.ts";
-import { fillIndexes } from "./index-definitions.ts";
-import type { IndexRebuilds } from "./index-rebuilds.ts";
+import { backfillIndexesOnShard } from "./index-definitions.ts";
+import type { IndexRebuildScheduler } from "./index-rebuilds.ts";
 import { insertDocuments } from "./insert-documents.ts";
 import {
   checkBucketConsistency,
@@ -34,13 +34,13 @@ const SAMPLE_ENTRIES = 100;
 
 type LocalCallDependencies = VectorSearchDependencies & UpdateDependencies;
 
-export function createLocalDocumentCalls(
+export function createLocalDocumentOperations(
   parts: LocalCallDependencies,
-  rebuilds: IndexRebuilds,
-): DocumentCalls {
+  rebuilds: IndexRebuildScheduler,
+): RoutableDocumentOperations {
   const indexChanges = new IndexOptionUpdater(parts);
-  const update = pausing(parts, updateDocuments);
-  const modify = pausing(parts, findAndModify);
+  const update = withSlowExpressionRetry(parts, updateDocuments);
+  const modify = withSlowExpressionRetry(parts, findAndModify);
   return {
     stats: (context, { bucket }) => statsOf(parts, context, bucket),
     check: (context, { bucket, maxTimeMs }) => {
@@ -50,18 +50,18 @@ export function createLocalDocumentCalls(
       const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
       return rebuilds.guard(context, write, () => insertDocuments(parts, context, request));
     },
-    find: pausing(parts, findDocuments),
+    find: withSlowExpressionRetry(parts, findDocuments),
     scan: (context, request) => scanDocuments(parts, context, request),
-    aggregate: pausing(parts, aggregate),
+    aggregate: withSlowExpressionRetry(parts, runAggregation),
     count: (context, request) => countDocuments(parts, context, request),
     distinct: (context, request) => distinctValues(parts, context, request),
-    distinctResults: pausing(parts, distinctValuesOfPipeline),
+    distinctResults: withSlowExpressionRetry(parts, distinctValuesOfPipeline),
     update: (context, request) => {
       const { bucket, maxTimeMs, isMulti } = request;
       const write = { bucket, maxTimeMs, isWhole: !isMulti };
       return rebuilds.guard(context, write, () => update(context, request));
     },
-    delete: pausing(parts, deleteDocuments),
+    delete: withSlowExpressionRetry(parts, deleteDocuments),
     findAndModify: (context, request) => {
       const { bucket, maxTimeMs } = request;
       const single = { ...request, isMulti: false };
@@ -69,8 +69,8 @@ export function createLocalDocumentCalls(
       return rebuilds.guard(context, write, () => modify(context, single));
     },
     explain: (context, request) => explainDocumentQuery(parts, context, request),
-    searchVectors: (context, request) => findVectors(parts, context, request),
-    fillIndexes: (context, request) => fillIndexes(parts, context, request),
+    searchVectors: (context, request) => findNearestDocuments(parts, context, request),
+    fillIndexes: (context, request) => backfillIndexesOnShard(parts, context, request),
     changeIndex: (context, request) => indexChanges.change(context, request.bucket, request),
   };
 }
@@ -81,7 +81,7 @@ type Pausable = FindRequest & Partial<Pick<UpdateOrDeleteRequest, "isUpsert" | "
  * Wraps a call so that a slow expression aborts it. The expression is then computed in time slices,
  * and the call restarts. See slow-values.ts.
  */
-function pausing<Request extends Pausable, T>(
+function withSlowExpressionRetry<Request extends Pausable, T>(
   parts: LocalCallDependencies,
   run: (parts: LocalCallDependencies, context: CallContext, request: Request) => MaybePromise<T>,
 ): (context: CallContext, request: Request) => MaybePromise<T> {

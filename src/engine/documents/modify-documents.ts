@@ -22,7 +22,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { finishSteppedWrite } from "./committed-in-steps.ts";
+import { awaitMultiCommitWrite } from "./committed-in-steps.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
@@ -32,12 +32,12 @@ import {
   OPERATION_WORK_UNITS_MAX,
   PausableEvaluator,
 } from "./pausable-evaluator.ts";
-import type { MatchedDocument, ModificationRules } from "./pausable-evaluator.ts";
+import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 
 /** The limits on the number and size of the documents that one batch changes. */
-const PART_DOCUMENTS = 500;
-const PART_BYTES = 1024 * 1024;
+const BATCH_DOCUMENTS = 500;
+const BATCH_BYTES = 1024 * 1024;
 /**
  * The maximum number of searches for a single-document write whose match is changed concurrently.
  */
@@ -50,7 +50,7 @@ export interface PreselectedIds {
   readonly missingIds: BsonValue[];
 }
 
-export interface Modification {
+export interface UpdateOrDeleteTask {
   readonly keyChange?: ShardKeyChange | undefined;
   readonly listed?: PreselectedIds | undefined;
   readonly namespace: SessionNamespace;
@@ -60,7 +60,7 @@ export interface Modification {
   readonly maxTimeMs?: number | undefined;
   readonly isDeletion?: boolean | undefined;
   /** Compiles the modification for the bucket's definition in the current operation. */
-  readonly prepare: (bucket: Bucket) => PreparedModification;
+  readonly prepare: (bucket: Bucket) => PreparedUpdateOrDelete;
   /**
    * Called before each operation. Returns a function that discards the results recorded since the
    * call.
@@ -70,7 +70,7 @@ export interface Modification {
   readonly onChanged?: ((tx: Transaction) => void) | undefined;
 }
 
-export interface PreparedModification extends ModificationRules {
+export interface PreparedUpdateOrDelete extends CompiledUpdateOrDelete {
   /**
    * Writes one document. The operation may still be rolled back, so the result is recorded by the
    * returned function. `changed` is the updated document, or undefined if the update has no effect.
@@ -97,12 +97,15 @@ function isRecordTooLarge(error: unknown): boolean {
 export function modifyDocuments(
   parts: DocumentWriteDependencies,
   context: CallContext,
-  modification: Modification,
+  modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
   const { listed } = modification;
   if (listed !== undefined) {
     return context.interruptions.during((checkInterrupt) => {
-      const long = new LongModification(parts, context, { ...modification, checkInterrupt });
+      const long = new TimeSlicedUpdateOrDelete(parts, context, {
+        ...modification,
+        checkInterrupt,
+      });
       return parts.shard.longWrites.run(() => long.modifyListed(listed));
     });
   }
@@ -115,7 +118,7 @@ export function modifyDocuments(
 function modifyUnlocked(
   parts: DocumentWriteDependencies,
   context: CallContext,
-  modification: Modification,
+  modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
   const isInTransaction = !context.isAutocommit;
   try {
@@ -130,7 +133,7 @@ function modifyUnlocked(
       const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : QUERY_TIME_SLICE_MS);
       const isLate = (): boolean => clock.monotonic() > deadline;
       const isTooMuch = (count: number, bytes: number): boolean => {
-        return !isInTransaction && (count > PART_DOCUMENTS || bytes > PART_BYTES);
+        return !isInTransaction && (count > BATCH_DOCUMENTS || bytes > BATCH_BYTES);
       };
       const find = (): readonly Buffer[] => {
         return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
@@ -146,7 +149,7 @@ function modifyUnlocked(
     if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
   return context.interruptions.during((checkInterrupt) => {
-    const later = new LongModification(parts, context, { ...modification, checkInterrupt });
+    const later = new TimeSlicedUpdateOrDelete(parts, context, { ...modification, checkInterrupt });
     return isInTransaction
       ? later.inTransaction()
       : parts.shard.longWrites.run(() => later.inParts());
@@ -159,7 +162,10 @@ function modifyUnlocked(
  */
 function writeOrForget(
   { buckets }: DocumentWriteDependencies,
-  { context, modification }: { readonly context: CallContext; readonly modification: Modification },
+  {
+    context,
+    modification,
+  }: { readonly context: CallContext; readonly modification: UpdateOrDeleteTask },
   operation: (tx: Transaction) => number,
 ): number {
   const forget = modification.mark();
@@ -177,7 +183,7 @@ interface Bounds {
 }
 
 function collect(
-  { isMulti }: Modification,
+  { isMulti }: UpdateOrDeleteTask,
   documents: Steps<Buffer>,
   { isLate, isTooMuch }: Bounds,
 ): readonly Buffer[] {
@@ -191,7 +197,7 @@ function collect(
     found.push(document);
     if (!isMulti) break;
     bytes += document.length;
-    const isTime = found.length % PART_DOCUMENTS === 0 && isLate();
+    const isTime = found.length % BATCH_DOCUMENTS === 0 && isLate();
     if (isTime || (found.length > 1 && isTooMuch(found.length, bytes)))
       throw new TimeSliceExceeded();
   }
@@ -203,7 +209,7 @@ function collect(
  * to finish without yielding to the event loop.
  */
 function quickMatches(
-  rules: ModificationRules,
+  rules: CompiledUpdateOrDelete,
   documents: readonly Buffer[],
 ): readonly MatchedDocument[] {
   const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
@@ -215,14 +221,18 @@ function quickMatches(
   });
 }
 
-interface Part {
-  readonly modification: Modification;
+interface MatchedBatch {
+  readonly modification: UpdateOrDeleteTask;
   readonly bucket: Bucket;
-  readonly prepared: PreparedModification;
+  readonly prepared: PreparedUpdateOrDelete;
   readonly matches: readonly MatchedDocument[];
 }
 
-function change({ buckets }: DocumentWriteDependencies, tx: Transaction, part: Part): number {
+function change(
+  { buckets }: DocumentWriteDependencies,
+  tx: Transaction,
+  part: MatchedBatch,
+): number {
   const { modification, bucket, prepared, matches } = part;
   if (matches.length === 0) return 0;
   const { namespace, skipsValidator, keyChange } = modification;
@@ -237,10 +247,10 @@ function change({ buckets }: DocumentWriteDependencies, tx: Transaction, part: P
   return matches.length;
 }
 
-type Interruptible = Modification & { readonly checkInterrupt: () => void };
+type Interruptible = UpdateOrDeleteTask & { readonly checkInterrupt: () => void };
 
 /** Runs a modification that needs more than one time slice. */
-class LongModification {
+class TimeSlicedUpdateOrDelete {
   readonly #parts: DocumentWriteDependencies;
   readonly #context: CallContext;
   readonly #modification: Interruptible;
@@ -297,7 +307,7 @@ class LongModification {
   async inParts(): Promise<number> {
     const { isMulti } = this.#modification;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      await finishSteppedWrite(this.#context, this.#once(), () => isMulti && this.#found > 0);
+      await awaitMultiCommitWrite(this.#context, this.#once(), () => isMulti && this.#found > 0);
       if (isMulti || this.#found > 0 || !this.#hadCandidates) break;
     }
     return this.#found;
@@ -315,7 +325,7 @@ class LongModification {
     try {
       while (!reader.isDone) {
         const keys: Key[] = [];
-        await reader.read(this.#keyCollector(keys, PART_DOCUMENTS));
+        await reader.read(this.#keyCollector(keys, BATCH_DOCUMENTS));
         this.#hadCandidates ||= keys.length > 0;
         await this.#writeAll(keys, pace);
       }
@@ -328,7 +338,7 @@ class LongModification {
     const keys = ids.map((id) => shortenKey(encodeOrderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
     const steps = this.#writeAll(keys, new WriteThrottle(this.#parts));
-    await finishSteppedWrite(this.#context, steps, () => this.#found > 0);
+    await awaitMultiCommitWrite(this.#context, steps, () => this.#found > 0);
     missingIds.push(...ids.filter((_, at) => missing.has(keys[at] as Key)));
     return this.#found;
   }
@@ -389,7 +399,7 @@ class LongModification {
     let at = from;
     for (;;) {
       try {
-        at += this.#write(keys.slice(at, at + count), PART_BYTES);
+        at += this.#write(keys.slice(at, at + count), BATCH_BYTES);
         count *= 2;
       } catch (error) {
         if (error instanceof DocumentLockedError) {

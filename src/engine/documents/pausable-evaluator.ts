@@ -12,13 +12,13 @@ import {
   withYieldingEnabled,
 } from "../../mql/pauses.ts";
 import type { ChangedDocument, Update } from "../../mql/update/update.ts";
-import type { DocumentSelection } from "./selection.ts";
-import { CONTENDED_DOCUMENT_WORK_MAX, runInTimeSlices } from "./slow-values.ts";
+import type { DocumentQueryExecutor } from "./selection.ts";
+import { CONTENDED_SYNC_WORK_UNITS_MAX, runInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicingDependencies } from "./slow-values.ts";
 
 /**
  * After a document has changed during this many slow evaluations, the next one may block longer, up
- * to `CONTENDED_DOCUMENT_WORK_MAX`.
+ * to `CONTENDED_SYNC_WORK_UNITS_MAX`.
  */
 const UNCONTENDED_TRIES = 3;
 /** The `cpuWorkMeter` units that the expressions of one operation may use. */
@@ -34,8 +34,8 @@ export interface MatchedDocument {
   readonly applied?: { readonly changed: ChangedDocument | undefined };
 }
 
-export interface ModificationRules {
-  readonly selection: DocumentSelection;
+export interface CompiledUpdateOrDelete {
+  readonly selection: DocumentQueryExecutor;
   /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: Update | undefined;
   readonly validator?: Validator | undefined;
@@ -46,7 +46,7 @@ export interface ModificationRules {
  * validator is always fast, so it is deferred until the write.
  */
 export function precomputeUpdate(
-  { update, validator }: ModificationRules,
+  { update, validator }: CompiledUpdateOrDelete,
   document: Buffer,
 ): MatchedDocument {
   if (update === undefined || (!update.hasExpressions && !validator)) return { document };
@@ -85,7 +85,7 @@ export class PausableEvaluator<T> {
       return known.verdict;
     }
     const workMax =
-      this.#tries < UNCONTENDED_TRIES ? SYNC_ATTEMPT_WORK_MAX : CONTENDED_DOCUMENT_WORK_MAX;
+      this.#tries < UNCONTENDED_TRIES ? SYNC_ATTEMPT_WORK_MAX : CONTENDED_SYNC_WORK_UNITS_MAX;
     const verdict = withYieldingEnabled(this.#parts.memory, () =>
       tryWithoutYielding(judge, document, workMax),
     );

@@ -10,7 +10,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { noMetrics } from "../common/metrics.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import type { SpillFiles } from "../common/spill-files.ts";
+import type { SpillFileManager } from "../common/spill-files.ts";
 
 /** How long a cursor must be idle before it can be evicted. */
 export const CURSOR_EVICTION_IDLE_MS = 5_000;
@@ -19,9 +19,9 @@ export const CURSOR_EVICTION_IDLE_MS = 5_000;
  */
 const COUNTER_FLUSH_THRESHOLD = 2 ** 30;
 /** The fraction of total query memory above which a sort or stage spills to disk. */
-const SPILL_PART = 1 / 8;
+const SPILL_FRACTION = 1 / 8;
 /** When this fraction of total query memory is in use, every query spills as early as it can. */
-const SCARCE_PART = 1 / 2;
+const LOW_MEMORY_FRACTION = 1 / 2;
 
 /** A cursor that is waiting for its client's next read. */
 export interface IdleCursor {
@@ -35,7 +35,7 @@ export interface QueryResourceTrackerDependencies {
   readonly clock: Clock;
   /** The shared query memory, which buffered results count against. */
   readonly memory?: (SharedMemoryBudget & { readonly held?: number }) | undefined;
-  readonly spillFiles?: SpillFiles | undefined;
+  readonly spillFiles?: SpillFileManager | undefined;
   readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
   readonly metrics?: EngineMetrics | undefined;
 }
@@ -48,7 +48,7 @@ export class QueryResourceTracker {
   readonly watches = new Set<{ readonly nextNumber: number }>();
   readonly #clock: Clock;
   readonly #memory: QueryResourceTrackerDependencies["memory"];
-  readonly #spillFiles: SpillFiles | undefined;
+  readonly #spillFiles: SpillFileManager | undefined;
   #stageBytesMax = STAGE_BYTES_MAX;
   #spilling: SpillSettings | undefined;
   /** The idle cursors, oldest first, with the monotonic time of their last read. */
@@ -74,8 +74,8 @@ export class QueryResourceTracker {
     const files = this.#spillFiles;
     const bytesMax = queryMemoryBytes || Number.POSITIVE_INFINITY;
     this.#spilling = files && {
-      afterBytes: Math.min(STAGE_BYTES_MAX, bytesMax * SPILL_PART),
-      isMemoryScarce: () => (this.#memory?.held ?? 0) > bytesMax * SCARCE_PART,
+      afterBytes: Math.min(STAGE_BYTES_MAX, bytesMax * SPILL_FRACTION),
+      isMemoryScarce: () => (this.#memory?.held ?? 0) > bytesMax * LOW_MEMORY_FRACTION,
       open: () => files.create(),
     };
   }
@@ -85,9 +85,9 @@ export class QueryResourceTracker {
   }
 
   /** Returns a wrapper of the shared query memory that tracks one cursor's share. */
-  memoryOfCursor(allowsDisk = true): CursorMemory | undefined {
+  memoryOfCursor(allowsDisk = true): CursorMemoryBudget | undefined {
     const spilling = allowsDisk ? this.#spilling : "refused";
-    return this.#memory && new CursorMemory(this.#memory, this.#stageBytesMax, spilling);
+    return this.#memory && new CursorMemoryBudget(this.#memory, this.#stageBytesMax, spilling);
   }
 
   /**
@@ -139,7 +139,7 @@ function shareOfStage(queryMemoryBytes: number): number {
   return Math.max(STAGE_BYTES_MAX, Math.floor(queryMemoryBytes / 2));
 }
 
-class CursorMemory implements SharedMemoryBudget {
+class CursorMemoryBudget implements SharedMemoryBudget {
   heldBytes = 0;
   readonly stageBytesMax: number;
   readonly spilling: SharedMemoryBudget["spilling"];

@@ -20,39 +20,39 @@ import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { Buckets } from "./buckets.ts";
+import type { BucketManager } from "./buckets.ts";
 import { SingleRangeCursor } from "./single-range-cursor.ts";
 import { TimeSlicedCursor } from "./document-cursor.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
 import { tryEqualityLookup, InMemoryCursor } from "./equality-lookup.ts";
-import { createQueryContext, DocumentSelection } from "./selection.ts";
+import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
 import type { QueryDependencies } from "./selection.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export interface DocumentReadDependencies extends QueryDependencies {
   readonly shard: Shard;
-  readonly buckets: Buckets;
+  readonly buckets: BucketManager;
   readonly use?: QueryResourceTracker | undefined;
 }
 
 /** A request, compiled for the bucket as the session sees it. */
-export interface CompiledRead {
+export interface CompiledFindQuery {
   readonly bucket: Bucket | undefined;
   readonly environment: QueryContext;
-  readonly selection: DocumentSelection;
+  readonly selection: DocumentQueryExecutor;
   /** Returns true if nothing can have changed since the request was compiled. */
   readonly isOfNow: () => boolean;
 }
 
-export function compileRead(
+export function compileFindQuery(
   parts: DocumentReadDependencies,
   context: CallContext,
   request: FindRequest,
-): CompiledRead {
+): CompiledFindQuery {
   const bucket = parts.buckets.find(context.view(), context, request.bucket);
   const environment = createQueryContext(parts, bucket, request);
-  const selection = new DocumentSelection(bucket, request, environment);
+  const selection = new DocumentQueryExecutor(bucket, request, environment);
   return { bucket, environment, selection, isOfNow: unchangedSince(parts.shard, context) };
 }
 
@@ -70,14 +70,14 @@ function unchangedSince(shard: Shard, context: CallContext): () => boolean {
 function selections(
   parts: DocumentReadDependencies,
   request: FindRequest,
-  { bucket, selection, isOfNow }: CompiledRead,
-): (view: ReadView) => DocumentSelection {
+  { bucket, selection, isOfNow }: CompiledFindQuery,
+): (view: ReadView) => DocumentQueryExecutor {
   return (view) => {
     if (isOfNow() || bucket === undefined) return selection;
     const now = parts.buckets.catalog.reload(view, bucket);
     return now === bucket
       ? selection
-      : new DocumentSelection(now, request, createQueryContext(parts, now, request));
+      : new DocumentQueryExecutor(now, request, createQueryContext(parts, now, request));
   };
 }
 
@@ -98,7 +98,7 @@ function findWithFilter(
   // two batches.
   const memory = request.sort && given.use?.memoryOfCursor(request.allowDiskUse);
   const parts = memory === undefined ? given : { ...given, memory };
-  const compiled = compileRead(parts, context, request);
+  const compiled = compileFindQuery(parts, context, request);
   const { environment, selection } = compiled;
   const selectionIn = selections(parts, request, compiled);
   const { projection: spec, maxTimeMs, limit } = request;
@@ -127,7 +127,7 @@ function findWithFilter(
 function findFew(
   context: CallContext,
   { skip, limit, hint, sort }: FindRequest,
-  { bucket, environment, selection }: CompiledRead,
+  { bucket, environment, selection }: CompiledFindQuery,
 ): readonly Buffer[] | undefined {
   const isInside = !context.isAutocommit;
   if (bucket === undefined || isInside) return undefined;
@@ -195,7 +195,7 @@ export function countDocuments(
   context: CallContext,
   request: FindRequest,
 ): MaybePromise<number> {
-  const selectionIn = selections(parts, request, compileRead(parts, context, request));
+  const selectionIn = selections(parts, request, compileFindQuery(parts, context, request));
   let count = 0;
   return reduce<number, number>(
     { ...parts, context, maxTimeMs: request.maxTimeMs },
@@ -213,7 +213,7 @@ export function distinctValues(
   context: CallContext,
   request: FindRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
-  const compiled = compileRead(parts, context, request);
+  const compiled = compileFindQuery(parts, context, request);
   const selectionIn = selections(parts, request, compiled);
   const { path, maxTimeMs } = request;
   const open = (view: ReadView): Steps<Buffer> => selectionIn(view).withDistinct(view, path);
@@ -227,7 +227,7 @@ export function collectDistinctValues(
   open: (view: ReadView) => Steps<Buffer>,
   { path, collation }: { readonly path: string; readonly collation: Collation | undefined },
 ): MaybePromise<BsonArray> {
-  const values = new DistinctValues(path, collation);
+  const values = new DistinctValueCollector(path, collation);
   return reduce<DistinctEntry, BsonArray>(parts, {
     open: (view) => values.entriesOf(open(view)),
     add: (entry) => values.addEntry(entry),
@@ -256,7 +256,7 @@ export function checkBucketConsistency(
 }
 
 /** Collects the distinct values at a path. */
-class DistinctValues {
+class DistinctValueCollector {
   readonly #path: string;
   readonly #collation: Collation | undefined;
   #values = new LargeMap<BsonValue>();

@@ -44,7 +44,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
-import type { BucketRequest, FindRequest } from "./documents-api.ts";
+import type { BaseBucketRequest, FindRequest } from "./documents-api.ts";
 import type { SlowExpressionCache } from "./slow-values.ts";
 
 export interface QueryDependencies {
@@ -59,7 +59,7 @@ export interface QueryDependencies {
   readonly slowValues?: SlowExpressionCache | undefined;
 }
 
-export interface SelectionContext extends QueryContext {
+export interface QueryContextWithCounters extends QueryContext {
   /** The shared counters that reads increment. If omitted, each selection has its own counters. */
   readonly examined?: ReadCounts | undefined;
 }
@@ -70,8 +70,8 @@ export interface SelectionContext extends QueryContext {
 export function createQueryContext(
   { clock, random, memory, use, slowValues }: QueryDependencies,
   bucket: Bucket | undefined,
-  request: Pick<BucketRequest, "collation" | "let" | "maxTimeMs">,
-): SelectionContext {
+  request: Pick<BaseBucketRequest, "collation" | "let" | "maxTimeMs">,
+): QueryContextWithCounters {
   const spec = request.collation ?? bucket?.settings.collation;
   const context = {
     now: clock.now(),
@@ -99,7 +99,7 @@ export function collationOf(spec: BsonDocument): Collation | undefined {
   return known.collation;
 }
 
-export type SelectionRequest = Pick<FindRequest, "filter" | "sort" | "skip" | "limit" | "hint">;
+export type DocumentQuerySpec = Pick<FindRequest, "filter" | "sort" | "skip" | "limit" | "hint">;
 
 /**
  * How documents are counted: from the bucket's statistics, from an index alone, or by reading them.
@@ -116,13 +116,13 @@ const everything: BsonDocument = new Map();
 const blank = encodeDocument(everything);
 const byDistance: BsonDocument = new Map([["distance", new Map([["$meta", "geoNearDistance"]])]]);
 
-export class DocumentSelection {
+export class DocumentQueryExecutor {
   readonly filter: Filter;
   readonly order: SortOrder | undefined;
   /** The numbers of keys and documents examined. */
   readonly counts: ReadCounts;
   readonly #bucket: Bucket | undefined;
-  readonly #request: SelectionRequest;
+  readonly #request: DocumentQuerySpec;
   readonly #context: QueryContext;
   readonly #hint: Hint;
   /** The sort fields, if an index could provide their order. */
@@ -130,7 +130,11 @@ export class DocumentSelection {
   readonly #isByDistance: boolean;
 
   /** If `bucket` is undefined, the selection is empty. */
-  constructor(bucket: Bucket | undefined, request: SelectionRequest, context: SelectionContext) {
+  constructor(
+    bucket: Bucket | undefined,
+    request: DocumentQuerySpec,
+    context: QueryContextWithCounters,
+  ) {
     this.counts = context.examined ?? { keys: 0, documents: 0 };
     this.#bucket = bucket;
     this.#request = request;
@@ -142,9 +146,9 @@ export class DocumentSelection {
     this.filter = rebuilt === undefined ? compiled : withinIndex(compiled, rebuilt);
     const spec = this.#sortSpec(sort);
     this.order = spec && compileSort(spec, { ...context, filter: this.filter });
-    const isOfFields = spec !== undefined && ![...spec.values()].some(isDocument);
+    const isFieldSort = spec !== undefined && ![...spec.values()].some(isDocument);
     this.#isByDistance = spec === byDistance;
-    this.#sortFields = isOfFields ? this.order?.fields : undefined;
+    this.#sortFields = isFieldSort ? this.order?.fields : undefined;
   }
 
   /** Returns the effective sort. Without an explicit sort, $near orders by distance. */
@@ -174,8 +178,8 @@ export class DocumentSelection {
 
   #scan(view: ReadView, { id }: Bucket, sort?: ScanContext["sort"]): ScanContext {
     const { filter, counts } = this;
-    const isOfAll = filter.node.kind === "always" && !this.#hint.rebuilt;
-    return { view, bucketId: id, filter: isOfAll ? undefined : filter, counts, sort };
+    const matchesAll = filter.node.kind === "always" && !this.#hint.rebuilt;
+    return { view, bucketId: id, filter: matchesAll ? undefined : filter, counts, sort };
   }
 
   /** Returns the matching documents, with sort, skip and limit applied. */
@@ -242,8 +246,8 @@ export class DocumentSelection {
   }
 
   countPlan(): CountPlan {
-    const isOfAll = this.filter.node.kind === "always" && this.#hint.mayLack !== true;
-    if (isOfAll && this.#bucket !== undefined) return { kind: "figures" };
+    const matchesAll = this.filter.node.kind === "always" && this.#hint.mayLack !== true;
+    if (matchesAll && this.#bucket !== undefined) return { kind: "figures" };
     const plan = this.plan({ isCount: true });
     const source = plan && this.#exactSource(plan);
     return plan && source ? { kind: "index", source, plan } : { kind: "documents", plan };

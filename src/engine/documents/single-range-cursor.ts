@@ -84,16 +84,21 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
     if (this.#fallback !== undefined) return this.#fallback.next(count, bytesMax);
     const { context, shard, isOfNow, isInside } = this.#parts;
     if (this.#last === undefined && !isOfNow()) return this.#findAgain(count, bytesMax);
-    const room: OpenBatch = { batch: [], count: Math.min(count, this.#left), bytesMax, bytes: 0 };
+    const openBatch: OpenBatch = {
+      batch: [],
+      count: Math.min(count, this.#left),
+      bytesMax,
+      bytes: 0,
+    };
     try {
-      const isFull = this.#read(this.#snapshot ?? context.view(), room);
-      if (room.batch.length === this.#left) return this.#end(room);
+      const isFull = this.#read(this.#snapshot ?? context.view(), openBatch);
+      if (openBatch.batch.length === this.#left) return this.#end(openBatch);
       if (!this.#isDone && !isInside && !context.hasSnapshot && this.#snapshot === undefined) {
         if (context.pending) return this.#findAgain(count, bytesMax);
         this.#snapshot = shard.snapshot();
       }
-      if (context.isAtomic) while (!this.#isDone && !this.#read(context.view(), room));
-      return isFull || context.isAtomic ? this.#end(room) : this.#readRemaining(room);
+      if (context.isAtomic) while (!this.#isDone && !this.#read(context.view(), openBatch));
+      return isFull || context.isAtomic ? this.#end(openBatch) : this.#readRemaining(openBatch);
     } catch (error) {
       this.endWith(toCronosError(error));
       throw error;
@@ -105,16 +110,16 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
     return this.#fallback.next(count, bytesMax);
   }
 
-  async #readRemaining(room: OpenBatch): Promise<readonly Buffer[]> {
+  async #readRemaining(openBatch: OpenBatch): Promise<readonly Buffer[]> {
     const { clock, context } = this.#parts;
     try {
       do await new Promise<void>((resolve) => clock.soon(resolve));
-      while (!this.#isDone && !this.#read(this.#snapshot ?? context.view(), room));
+      while (!this.#isDone && !this.#read(this.#snapshot ?? context.view(), openBatch));
     } catch (error) {
       this.endWith(toCronosError(error));
       throw error;
     }
-    return this.#end(room);
+    return this.#end(openBatch);
   }
 
   #end({ batch }: OpenBatch): readonly Buffer[] {
@@ -131,8 +136,8 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   }
 
   /** Reads up to `SLICE_ROWS` rows. Returns true if the batch is full or no rows are left. */
-  #read(view: ReadView, room: OpenBatch): boolean {
-    const { batch, count, bytesMax } = room;
+  #read(view: ReadView, openBatch: OpenBatch): boolean {
+    const { batch, count, bytesMax } = openBatch;
     const { index, start, end, isReversed, isOne } = this.#parts.plan;
     if (isOne === true) {
       const value = view.get(start);
@@ -151,8 +156,8 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
           ? value
           : view.get(this.#documents + row.slice(idKeyOffset(row, value)));
       if (found !== undefined) {
-        room.bytes += found.length;
-        if (batch.length > 0 && room.bytes > bytesMax) return true;
+        openBatch.bytes += found.length;
+        if (batch.length > 0 && openBatch.bytes > bytesMax) return true;
         batch.push(asBuffer(found));
       }
       this.#last = row;

@@ -21,7 +21,7 @@ import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 
 /**
  * After this many restarts of a request, its expressions may block longer, up to
- * `CONTENDED_DOCUMENT_WORK_MAX`.
+ * `CONTENDED_SYNC_WORK_UNITS_MAX`.
  */
 const UNCONTENDED_RUNS = 5;
 
@@ -30,7 +30,7 @@ const UNCONTENDED_RUNS = 5;
  * concurrently: about 50 ms. A longer expression is retried until the document stays the same, as
  * in MongoDB after a write conflict.
  */
-export const CONTENDED_DOCUMENT_WORK_MAX = 16 * SYNC_ATTEMPT_WORK_MAX;
+export const CONTENDED_SYNC_WORK_UNITS_MAX = 16 * SYNC_ATTEMPT_WORK_MAX;
 
 export interface TimeSlicingDependencies {
   readonly clock: Clock;
@@ -43,7 +43,7 @@ interface CachedValue {
 }
 
 /** Thrown to abort a request so that `steps` can compute the slow value. */
-class Postponed extends Error {
+class SlowExpressionInterrupt extends Error {
   readonly steps: Pausable<void>;
 
   constructor(steps: Pausable<void>) {
@@ -71,13 +71,13 @@ export class SlowExpressionCache {
     if (isKnown === true) return known?.value as T;
     const keep = (): void => void this.#known.set(name, { input, value: compute() });
     const workMax =
-      this.#runs > UNCONTENDED_RUNS ? CONTENDED_DOCUMENT_WORK_MAX : SYNC_ATTEMPT_WORK_MAX;
+      this.#runs > UNCONTENDED_RUNS ? CONTENDED_SYNC_WORK_UNITS_MAX : SYNC_ATTEMPT_WORK_MAX;
     if (
       withYieldingEnabled(this.#parts.memory, () =>
         tryWithoutYielding(keep, undefined, workMax),
       ) === unfinished
     ) {
-      throw new Postponed(computeInSlices(keep, undefined));
+      throw new SlowExpressionInterrupt(computeInSlices(keep, undefined));
     }
     return this.#known.get(name)?.value as T;
   }
@@ -88,7 +88,7 @@ export class SlowExpressionCache {
    */
   run<T>(context: CallContext, request: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
     const again = async (error: unknown): Promise<T> => {
-      if (!(error instanceof Postponed)) throw error;
+      if (!(error instanceof SlowExpressionInterrupt)) throw error;
       await context.interruptions.during((check) => {
         return runInTimeSlices(error.steps, this.#parts, { check, deadline });
       });
@@ -99,7 +99,7 @@ export class SlowExpressionCache {
       const result = request();
       return result instanceof Promise ? result.catch(again) : result;
     } catch (error) {
-      if (error instanceof Postponed) return again(error);
+      if (error instanceof SlowExpressionInterrupt) return again(error);
       throw error;
     }
   }

@@ -56,10 +56,10 @@ export interface TimeSlicedReaderDependencies {
   /** Whether the read is part of a write, and so continues after its client disconnects. */
   readonly isOfWrite?: boolean | undefined;
   /** The remote inputs, if the steps read from other shards instead of the view. */
-  readonly inputs?: RemoteQueryInputs | undefined;
+  readonly inputs?: PendingRemoteReads | undefined;
 }
 
-export interface RemoteQueryInputs {
+export interface PendingRemoteReads {
   /** The promise that the paused steps are waiting for, if any. It never rejects. */
   readonly awaited: Promise<void> | undefined;
   close(): void;

@@ -16,7 +16,7 @@ interface Entry {
   isHere: boolean;
 }
 
-export class UncommittedChanges {
+export class UncommittedChangeTracker {
   readonly #byTransaction = new WeakMap<Transaction, Map<Key, Entry[]>>();
 
   /**

@@ -6,7 +6,7 @@ import type { CallContext } from "../sessions/call-context.ts";
 
 const times = new WeakMap<object, number>();
 
-export function recordUnseenChangeTime({ sessionKey }: CallContext, time: number): void {
+export function recordMissedRemoteChangeTime({ sessionKey }: CallContext, time: number): void {
   times.set(sessionKey, Math.min(time, times.get(sessionKey) ?? time));
 }
 
@@ -14,7 +14,7 @@ export function recordUnseenChangeTime({ sessionKey }: CallContext, time: number
  * Returns and clears the recorded time. Returns Infinity if nothing was recorded since the last
  * call.
  */
-export function takeUnseenChangeTime({ sessionKey }: CallContext): number {
+export function popOldestMissedChangeTime({ sessionKey }: CallContext): number {
   const time = times.get(sessionKey);
   if (time === undefined) return Number.POSITIVE_INFINITY;
   times.delete(sessionKey);

@@ -29,8 +29,8 @@ import type {
 } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { modifyDocuments } from "./modify-documents.ts";
-import type { PreselectedIds, PreparedModification } from "./modify-documents.ts";
-import { createQueryContext, DocumentSelection } from "./selection.ts";
+import type { PreselectedIds, PreparedUpdateOrDelete } from "./modify-documents.ts";
+import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
 import type { QueryDependencies } from "./selection.ts";
 
 export type UpdateDependencies = DocumentWriteDependencies & QueryDependencies;
@@ -48,7 +48,7 @@ export function updateDocuments(
   rejectMultiReplacement(request);
   const receipt = parts.receipts.find(context, "update", request.once);
   if (receipt !== undefined) return repeatedUpdate(receipt);
-  const modify = new Modify(parts, context, request);
+  const modify = new UpdateOrDeleteExecution(parts, context, request);
   const { changedIds } = modify;
   const matched = modify.run((writer, document, changed) => {
     if (changed === undefined) return nothing;
@@ -91,7 +91,7 @@ export function deleteDocuments(
 ): MaybePromise<DeleteResult> {
   const receipt = parts.receipts.find(context, "delete", request.once);
   if (receipt !== undefined) return { deletedIds: [receipt.id as BsonValue], isRepeated: true };
-  const modify = new Modify(parts, context, request);
+  const modify = new UpdateOrDeleteExecution(parts, context, request);
   const deletedIds = modify.changedIds;
   const deleted = modify.run((writer, document) => {
     writer.delete(document);
@@ -112,7 +112,7 @@ export function findAndModify(
   const receipt = parts.receipts.find(context, "findAndModify", request.once);
   if (receipt !== undefined) return repeatedFindAndModify(receipt);
   const { returnsNew = false, projection } = request;
-  const modify = new Modify(parts, context, { ...request, isMulti: false });
+  const modify = new UpdateOrDeleteExecution(parts, context, { ...request, isMulti: false });
   modify.answerOf = (document) => {
     if (returnsNew) modify.answer = modify.project(document, projection);
     return modify.answer ?? null;
@@ -150,9 +150,9 @@ function repeatedFindAndModify({ kind, id, answer }: RetryableWriteRecord): Find
 
 const nothing = (): void => {};
 
-type Change = PreparedModification["change"];
+type Change = PreparedUpdateOrDelete["change"];
 
-class Modify {
+class UpdateOrDeleteExecution {
   readonly changedIds: BsonValue[] = [];
   /** The document that findAndModify returns. */
   answer: Buffer | undefined;
@@ -200,7 +200,7 @@ class Modify {
       listed: this.#listed,
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,
-      prepare: (current): PreparedModification => {
+      prepare: (current): PreparedUpdateOrDelete => {
         const { selection, update } = this.#compile(current);
         const validator = validatorOf(current, this.#request.bypassValidation);
         return { selection, change, update, validator };
@@ -315,7 +315,7 @@ interface Compiled {
    */
   inserted?: NewDocument;
   readonly environment: QueryContext;
-  readonly selection: DocumentSelection;
+  readonly selection: DocumentQueryExecutor;
   readonly update: Update | undefined;
 }
 
@@ -329,7 +329,7 @@ function compile(
   const limit = isMulti ? undefined : 1;
   const filter =
     ids === undefined || isListed ? request.filter : restrictFilterToIds(request.filter, ids);
-  const selection = new DocumentSelection(bucket, { ...request, filter, limit }, environment);
+  const selection = new DocumentQueryExecutor(bucket, { ...request, filter, limit }, environment);
   const { arrayFilters } = request;
   return {
     environment,

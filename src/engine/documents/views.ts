@@ -1,6 +1,6 @@
 /**
- * Reads views. When Buckets.find() rejects a view, the request is retried as an aggregation over
- * the underlying bucket. Requests for ordinary buckets therefore need no extra check.
+ * Reads views. When BucketManager.find() rejects a view, the request is retried as an aggregation
+ * over the underlying bucket. Requests for ordinary buckets therefore need no extra check.
  */
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -11,7 +11,7 @@ import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Buckets } from "./buckets.ts";
+import type { BucketManager } from "./buckets.ts";
 import type {
   AggregateRequest,
   DocumentCursor,
@@ -44,7 +44,7 @@ export interface ResolvedBucket {
 }
 
 export function resolveViews(
-  buckets: Buckets,
+  buckets: BucketManager,
   view: ReadView,
   { namespace, name }: { readonly namespace: SessionNamespace; readonly name: string },
 ): ResolvedBucket {
@@ -72,10 +72,10 @@ export function expandView(
   { pipeline, collation }: ResolvedBucket,
 ): AggregateRequest {
   if (pipeline === undefined) return request;
-  const asked = request.collation;
+  const requestedCollation = request.collation;
   if (
-    asked !== undefined &&
-    !areEqual(withCollationDefaults(asked), withCollationDefaults(collation))
+    requestedCollation !== undefined &&
+    !areEqual(withCollationDefaults(requestedCollation), withCollationDefaults(collation))
   ) {
     throw mqlError("OptionNotSupportedOnView", "Cannot override a view's default collation");
   }
@@ -125,7 +125,7 @@ function eachOf(cursor: DocumentCursor, take: (document: Buffer) => void): Maybe
       const batch = cursor.next(BATCH_DOCUMENTS, BATCH_BYTES);
       if (batch instanceof Promise) {
         isWaiting = true;
-        return readOn(cursor, take, batch);
+        return readRemainingBatches(cursor, take, batch);
       }
       for (const document of batch) take(document);
     }
@@ -135,7 +135,7 @@ function eachOf(cursor: DocumentCursor, take: (document: Buffer) => void): Maybe
   }
 }
 
-async function readOn(
+async function readRemainingBatches(
   cursor: DocumentCursor,
   take: (document: Buffer) => void,
   first: Promise<readonly Buffer[]>,
@@ -153,7 +153,7 @@ async function readOn(
 /**
  * Throws if the pipeline has a stage that views do not allow, or if the view would form a cycle.
  */
-export function checkView(
+export function checkViewDefinition(
   { viewOn, pipeline }: ViewDefinition,
   { fullName, isBehind }: { readonly fullName: string; readonly isBehind: (on: string) => boolean },
 ): void {

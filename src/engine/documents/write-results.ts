@@ -28,17 +28,17 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { finishSteppedWrite } from "./committed-in-steps.ts";
+import { awaitMultiCommitWrite } from "./committed-in-steps.ts";
 import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
-import { DocumentSelection } from "./selection.ts";
+import { DocumentQueryExecutor } from "./selection.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { OPERATION_WORK_UNITS_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
 
 /** The limits on the number and size of the documents that one operation writes. */
-const PART_DOCUMENTS = 200;
-const PART_BYTES = 1024 * 1024;
+const BATCH_DOCUMENTS = 200;
+const BATCH_BYTES = 1024 * 1024;
 const DROP_RETRY_MS = 500;
 
 export interface PipelineOutput {
@@ -76,7 +76,7 @@ export function writePipelineOutput(
       end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
       const steps = writeAll(parts, reader, writer);
-      await finishSteppedWrite(context, steps, () => writer.hasCommitted === true);
+      await awaitMultiCommitWrite(context, steps, () => writer.hasCommitted === true);
     } catch (error) {
       writer.abort();
       throw error;
@@ -110,7 +110,7 @@ async function writeAll(
       take: (document) => {
         part.push(document);
         bytes += document.length;
-        return part.length < PART_DOCUMENTS && bytes < PART_BYTES ? "more" : "pause";
+        return part.length < BATCH_DOCUMENTS && bytes < BATCH_BYTES ? "more" : "pause";
       },
       clear: () => void (part.length = 0),
     });
@@ -329,7 +329,7 @@ class MergeWriter implements ResultWriter {
   #merge(tx: Transaction, source: Source, { bucket, writer }: Destination): boolean {
     const { environment, skipsValidator } = this.#target;
     const filter = this.#filterFor(source.document);
-    const selection = new DocumentSelection(bucket, { filter, limit: 1 }, environment);
+    const selection = new DocumentQueryExecutor(bucket, { filter, limit: 1 }, environment);
     let old: Buffer | undefined;
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
     // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.
@@ -371,7 +371,7 @@ class MergeWriter implements ResultWriter {
     throw mqlError(13113, `${text} for at least one document in the source collection`);
   }
 
-  #matched(old: Buffer, { given, document }: Source, selection: DocumentSelection): Merged {
+  #matched(old: Buffer, { given, document }: Source, selection: DocumentQueryExecutor): Merged {
     const action = this.#argument.get("whenMatched") ?? "merge";
     if (action === "keepExisting") return undefined;
     if (action === "fail") return { document };

@@ -5,7 +5,7 @@ import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import { BucketCallGuard } from "./library/bucket-call-guard.ts";
-import { LocalDocuments } from "./library/local-documents.ts";
+import { LocalBucketCallExecutor } from "./library/local-documents.ts";
 import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { YieldingCursor } from "./yielding-cursor.ts";
 
@@ -38,7 +38,7 @@ test("a loop over the library's cursor yields to the event loop", async () => {
   await insert(...numberedDocuments(2_500, () => ({})));
   await session.settled();
   const use = new BucketCallGuard();
-  const source = new LocalDocuments({
+  const source = new LocalBucketCallExecutor({
     documents,
     context: session.context,
     use,

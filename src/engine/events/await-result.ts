@@ -5,7 +5,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { ResultOptions } from "./results-api.ts";
 
-export function endsResultWait(
+export function isResultFinalOrUpdated(
   value: EventResult | undefined,
   { knownUpdates }: ResultOptions,
 ): boolean {
@@ -29,6 +29,6 @@ export async function awaitResult(
     signal?.throwIfAborted();
     const value = await poll(leftMs);
     leftMs = Math.ceil(end - clock.monotonic());
-    if (leftMs <= 0 || endsResultWait(value, options)) return value;
+    if (leftMs <= 0 || isResultFinalOrUpdated(value, options)) return value;
   }
 }

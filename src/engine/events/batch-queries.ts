@@ -40,7 +40,7 @@ export function readBatchChildrenPage(
   if (batch === undefined) throw unknownBatchError(id);
   if (!/^\d{1,9}$/.test(after)) throwInvalidPageToken(after);
   const limit = resolvePageLimit(query.limit);
-  const room = new PageByteBudget();
+  const byteBudget = new PageByteBudget();
   const items: BatchChild[] = [];
   for (const child of readBatchChildren(view.rows, batch, Number(after))) {
     // Refuse the listing if the user may not read a child's topic. Silently omitting the child
@@ -50,7 +50,7 @@ export function readBatchChildrenPage(
       throw new CronosError("PERMISSION_DENIED", text);
     }
     const bytes = CHILD_BYTES + Buffer.byteLength(Object.values(child).join(""));
-    if (items.length === limit || !room.take(bytes)) {
+    if (items.length === limit || !byteBudget.take(bytes)) {
       return { items, next: String(Number(after) + items.length) };
     }
     items.push(child);

@@ -41,7 +41,7 @@ export function splitEventBatch(
   return parts;
 }
 
-export interface EncodedBatchSplit {
+export interface EncodedSubBatches {
   /** Each part is a valid PublishBatchRequest. */
   readonly parts: readonly Uint8Array[];
   /** The options of the whole request. */
@@ -52,7 +52,7 @@ export interface EncodedBatchSplit {
  * Splits an encoded PublishBatchRequest. Throws INVALID_ARGUMENT if it is malformed, and TOO_LARGE
  * if it has too many events.
  */
-export function splitEncodedBatch(batch: Uint8Array): EncodedBatchSplit {
+export function splitEncodedBatch(batch: Uint8Array): EncodedSubBatches {
   const parts: Uint8Array[] = [];
   const reader = new FieldReader().over(batch, 0, batch.length);
   let options: Map<number, number> | undefined;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../test/support/events-shard.ts";
 import type { Delivery } from "../../models/events/groups/group.ts";
-import { BindingRunner, BindingMember } from "./binding-runner.ts";
+import { BindingRunner, BindingGroupConsumer } from "./binding-runner.ts";
 
 test("BindingRunner stops old bindings before it starts new ones, and keeps the rest", async () => {
   const calls: string[] = [];
@@ -19,7 +19,7 @@ test("BindingRunner stops old bindings before it starts new ones, and keeps the 
   assert.equal(runner.running.size, 0);
 });
 
-test("BindingMember gets earlier events one by one, and none after it has left", async () => {
+test("BindingGroupConsumer gets earlier events one by one, and none after it has left", async () => {
   const events = await EventsShard.open({ partitions: 1 });
   const { clock, model } = events;
   const event = (id: string) => {
@@ -34,7 +34,7 @@ test("BindingMember gets earlier events one by one, and none after it has left",
   };
   const flow = { credits: 9, handlers: 9 };
   const options = { model, topic: "orders", group: "g", warn: assert.fail, ...flow };
-  const member = new BindingMember(options, { deliver, ended: assert.fail });
+  const member = new BindingGroupConsumer(options, { deliver, ended: assert.fail });
   await clock.advance(1000);
   await member.leave();
   await events.publish([event("3")]);

@@ -32,7 +32,7 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
   }
 }
 
-export interface BindingMemberOptions {
+export interface BindingGroupConsumerOptions {
   readonly model: EventsModel;
   readonly topic: TopicRef;
   readonly group: string;
@@ -48,11 +48,11 @@ export interface BindingMemberOptions {
 /**
  * A binding's membership in its consumer group. If joining fails, `subscriber.ended()` is called.
  */
-export class BindingMember {
-  readonly #options: BindingMemberOptions;
+export class BindingGroupConsumer {
+  readonly #options: BindingGroupConsumerOptions;
   readonly #member: Promise<GroupMember | void>;
 
-  constructor(options: BindingMemberOptions, subscriber: Subscriber) {
+  constructor(options: BindingGroupConsumerOptions, subscriber: Subscriber) {
     this.#options = options;
     const { model, topic, group, credits, handlers } = options;
     const start = { topic, group, partition: undefined, from: "earliest", replay: false } as const;

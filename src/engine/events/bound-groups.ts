@@ -20,13 +20,13 @@ const documentsForm = /^binding:documents:(.+)$/s;
 export type SeriesBindingExists = (databaseId: number, name: string) => boolean;
 
 /** Checks whether a binding exists. */
-export interface BindingLookup {
+export interface BindingExistenceChecks {
   readonly isOfSeries: SeriesBindingExists;
   /** Returns true if a document binding with this name consumes a topic in the namespace. */
   readonly isOfDocuments: (namespaceId: number, name: string) => boolean;
 }
 
-export const noBindings: BindingLookup = {
+export const noBindings: BindingExistenceChecks = {
   isOfSeries: () => false,
   isOfDocuments: () => false,
 };
@@ -54,7 +54,7 @@ const joinAdvice = "choose another name, or no group to see its events";
 export function checkGroupChangeable(
   group: string,
   topic: TopicRef,
-  bindings: BindingLookup,
+  bindings: BindingExistenceChecks,
 ): void {
   const [, bound] = documentsForm.exec(group) ?? [];
   if (bound !== undefined && bindings.isOfDocuments(topicRefNamespaceId(topic), bound)) {

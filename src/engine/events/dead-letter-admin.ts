@@ -47,8 +47,8 @@ export class DeadLetterAdmin {
     const { letters, next } = readDeadLetters(this.#shard.current, filter, { after, limit });
     const names = new Map(this.#groups(topic).map(({ id, name }) => [id, name]));
     const items = letters.map((letter) => toDeadLetter(letter, names.get(letter.groupId) ?? ""));
-    const room = new PageByteBudget();
-    const over = items.findIndex((item) => !room.take(deadLetterResponseBytes(item)));
+    const byteBudget = new PageByteBudget();
+    const over = items.findIndex((item) => !byteBudget.take(deadLetterResponseBytes(item)));
     const last = over < 0 ? next : letters[over - 1]?.key;
     if (last === undefined) return { items };
     const token = keyToBytes(last).toString("base64url");

@@ -35,7 +35,7 @@ export interface EncodedDelivery {
   readonly events: readonly EncodedEvent[];
 }
 
-export interface EncodedSubscriber {
+export interface EncodedEventSubscriber {
   /** The consumer's protocol and address, which are shown to operators. */
   readonly origin?: { readonly protocol: string; readonly address: string } | undefined;
   /**
@@ -60,7 +60,7 @@ export interface EncodedSubscriber {
   revoked?(delivery: EncodedDelivery, reason: string): void;
 }
 
-export interface EncodedSubscription {
+export interface EncodedEventSubscription {
   readonly subscriptionId: string;
   /** A warning for the client, set if the topic name looks like a typo. */
   readonly warning?: string;
@@ -162,17 +162,17 @@ export interface RequestTrace {
   readonly tracestate?: string;
 }
 
-export interface TracedOptions extends PublishOptions {
+export interface TracedPublishOptions extends PublishOptions {
   /** The request's trace context, if the request was received by another process. */
   readonly trace?: RequestTrace | undefined;
 }
 
-export interface EncodedPublishOptions extends TracedOptions {
+export interface EncodedPublishOptions extends TracedPublishOptions {
   /** The delay until the event is due. The event itself must not have a schedule time. */
   readonly delayMs?: number | undefined;
 }
 
-export interface EncodedBatchOptions extends Pick<TracedOptions, "trace"> {
+export interface EncodedBatchOptions extends Pick<TracedPublishOptions, "trace"> {
   /**
    * If true, the result includes a receipt for each valid event. These receipts omit `replaced`.
    */
@@ -190,9 +190,10 @@ export interface EncodedBatchReceipt extends BatchReceipt {
 }
 
 /**
- * Event operations on encoded bytes. Any implementation with users also provides GuardedEventsApi.
+ * Event operations on encoded bytes. Any implementation with users also provides
+ * EventsAccessControlApi.
  */
-export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
+export interface EncodedEventsApi extends Partial<EventsAccessControlApi> {
   /** Publishes one cronos_db.Event message. The bytes are copied before the call completes. */
   publishEncoded(event: Uint8Array, options?: EncodedPublishOptions): Promise<PublishReceipt>;
   /** Publishes a cronos_db.PublishBatchRequest message (field 1: events, 2: allow_duplicate). */
@@ -202,8 +203,8 @@ export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
   ): Promise<EncodedBatchReceipt>;
   subscribeEncoded(
     options: EncodedSubscribeOptions,
-    subscriber: EncodedSubscriber,
-  ): Promise<EncodedSubscription>;
+    subscriber: EncodedEventSubscriber,
+  ): Promise<EncodedEventSubscription>;
   /** Like EventsApi.replay(), but yields encoded events. */
   replayEncoded(options: ReplayOptions): AsyncIterable<EncodedEvent>;
   /**
@@ -227,11 +228,11 @@ export interface DeliveryTopic {
 }
 
 /** The additional methods that permission checks on events need. */
-export interface GuardedEventsApi {
+export interface EventsAccessControlApi {
   /**
    * Returns a view for a user who may see only some topics. Listings and statistics omit the rest.
    */
-  withTopics(isVisible: (topic: string) => boolean): GuardedEventsApi;
+  withTopics(isVisible: (topic: string) => boolean): EventsAccessControlApi;
   /** Returns the topic of a delivery, or undefined if the id is no longer valid. */
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined;
   /** Returns statistics for the visible topics of the namespace. */

@@ -2,7 +2,7 @@
 import type { GroupMember } from "../../models/events/groups/group.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { EncodedSubscribeOptions, EncodedSubscription } from "./encoded-events.ts";
+import type { EncodedSubscribeOptions, EncodedEventSubscription } from "./encoded-events.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { noResponseErrors } from "../../models/events/groups/unanswered.ts";
 import { ResumePositionTracker, resumeIdToSeekTarget } from "./resume-position-tracker.ts";
@@ -27,7 +27,7 @@ export function createEncodedSubscription(
   model: EventsModel,
   member: GroupMember,
   warning: string | undefined,
-): EncodedSubscription {
+): EncodedEventSubscription {
   const { consumers, responses, dispatcher } = model;
   const sent = member.group.ephemeral ? new ResumePositionTracker(model, member) : undefined;
   return {

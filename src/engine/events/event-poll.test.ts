@@ -4,11 +4,11 @@ import { EngineFixture, waitForIdle } from "../../../test/support/engine-fixture
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { EncodedDelivery } from "./encoded-events.ts";
-import type { EncodedPoll, EventPollOptions } from "./event-poll.ts";
+import type { EventPollHandle, EventPollOptions } from "./event-poll.ts";
 
 const forEver = Number.POSITIVE_INFINITY;
 
-function ask(db: EngineFixture, options: Partial<EventPollOptions> = {}): EncodedPoll {
+function ask(db: EngineFixture, options: Partial<EventPollOptions> = {}): EventPollHandle {
   return db.events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: 0, ...options });
 }
 

@@ -36,10 +36,10 @@ export interface EventPollOptions {
 
 /** The polling interface for request-response protocols. */
 export interface EventPollingApi {
-  takeEncoded(options: EventPollOptions): EncodedPoll;
+  takeEncoded(options: EventPollOptions): EventPollHandle;
 }
 
-export interface EncodedPoll {
+export interface EventPollHandle {
   /**
    * Resolves to the taken events, or to an empty list on timeout. Each event is a separate delivery
    * whose acknowledgement timeout starts now. Rejects if the group is deleted.
@@ -49,9 +49,9 @@ export interface EncodedPoll {
   cancel(): void;
 }
 
-export const emptyPoll: EncodedPoll = { taken: Promise.resolve([]), cancel: () => {} };
+export const emptyPoll: EventPollHandle = { taken: Promise.resolve([]), cancel: () => {} };
 
-export class EventPoll implements EncodedPoll, Subscriber {
+export class EventPoll implements EventPollHandle, Subscriber {
   readonly taken: Promise<readonly Delivery[]>;
   readonly #model: EventsModel;
   readonly #clock: Clock;
@@ -127,10 +127,10 @@ export class EventPoll implements EncodedPoll, Subscriber {
   #joined(member: GroupMember): void {
     this.#member = member;
     if (this.#isOver) this.#leave();
-    else this.#ask(member);
+    else this.#request(member);
   }
 
-  #ask(member: GroupMember): void {
+  #request(member: GroupMember): void {
     member.want(this.#count);
     this.#model.dispatcher.requestPump(member.group);
     if (this.#isTimeOver) this.#scheduleCheck();
@@ -171,7 +171,7 @@ export class EventPoll implements EncodedPoll, Subscriber {
     if (this.#isTimeOver && !isBusy) this.#end([]);
     else if (this.#isTimeOver) this.#scheduleCheck();
     // All delivered events were revoked, so ask again.
-    else this.#ask(member);
+    else this.#request(member);
   }
 
   #end(outcome: readonly Delivery[] | CronosError): void {

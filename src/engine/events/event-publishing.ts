@@ -21,7 +21,7 @@ import type {
   EncodedBatchOptions,
   EncodedBatchReceipt,
   EncodedPublishOptions,
-  TracedOptions,
+  TracedPublishOptions,
 } from "./encoded-events.ts";
 import { splitEncodedBatch, splitEventBatch, mergeBatchReceipts } from "./batch-splitting.ts";
 import type {
@@ -89,8 +89,8 @@ export class EventPublishService {
     namespaceId: () => number,
   ): Promise<PublishReceipt> {
     // Await only under backpressure, so that writes run in the order in which they were requested.
-    const room = this.#shard.backpressure();
-    if (room !== undefined) await room;
+    const backpressure = this.#shard.backpressure();
+    if (backpressure !== undefined) await backpressure;
     const fill = (list: EventList): void => list.encodeAll([event], this.#clock.now());
     return this.#publishOne({ fill, namespaceId }, options, event);
   }
@@ -100,8 +100,8 @@ export class EventPublishService {
     options: EncodedPublishOptions,
     namespaceId: () => number,
   ): Promise<PublishReceipt> {
-    const room = this.#shard.backpressure();
-    if (room !== undefined) await room;
+    const backpressure = this.#shard.backpressure();
+    if (backpressure !== undefined) await backpressure;
     const { delayMs } = options;
     const event = delayMs === undefined ? given : delayed(given, delayMs, this.#clock.now());
     const fill = (list: EventList): void => list.scanOne(event);
@@ -150,8 +150,8 @@ export class EventPublishService {
     let hasFailed = false;
     for (const part of parts) {
       if (receipts.length > 0) await new Promise<void>((resolve) => this.#clock.soon(resolve));
-      const room = this.#shard.backpressure();
-      if (room !== undefined) await room;
+      const backpressure = this.#shard.backpressure();
+      if (backpressure !== undefined) await backpressure;
       if (hasFailed) break;
       const receipt = publish(part);
       // Only note the failure here, so that no more parts start. The error is thrown below, after
@@ -194,7 +194,7 @@ export class EventPublishService {
 
   async #publishList(
     source: Source,
-    options?: TracedOptions & EncodedBatchOptions,
+    options?: TracedPublishOptions & EncodedBatchOptions,
     events: readonly AnyEventInput[] = [],
   ): Promise<EncodedBatchReceipt> {
     const { list } = this.#model;
@@ -263,7 +263,7 @@ export function publishInTransaction(
 function publishList(
   tx: Transaction,
   model: EventsModel,
-  { options, namespaceId, unindexed }: Target & { readonly options: TracedOptions },
+  { options, namespaceId, unindexed }: Target & { readonly options: TracedPublishOptions },
 ): Published {
   const { list } = model;
   const trace = options.trace ?? activeTraceFields();

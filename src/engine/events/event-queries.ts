@@ -29,20 +29,20 @@ import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 /** A page token's bytes: due u48, partition u16, offset u48, big-endian. */
 const TOKEN_BYTES = 14;
 
-export interface EventQueriesOptions {
+export interface EventLookupAndChangeOptions {
   readonly shard: Shard;
   readonly model: EventsModel;
   readonly metrics: EngineMetrics;
   readonly clock: Clock;
 }
 
-export class EventQueries {
+export class EventLookupAndChangeService {
   readonly #shard: Shard;
   readonly #model: EventsModel;
   readonly #metrics: EngineMetrics;
   readonly #clock: Clock;
 
-  constructor(options: EventQueriesOptions) {
+  constructor(options: EventLookupAndChangeOptions) {
     this.#shard = options.shard;
     this.#model = options.model;
     this.#metrics = options.metrics;
@@ -52,12 +52,12 @@ export class EventQueries {
   async cancel(selector: WithTopicRef<EventSelector>): Promise<ChangedEvents> {
     const counts = await this.#model.changes.changeAll(selector, { kind: "cancel" });
     if (counts.changed > 0) this.#metrics.count("eventsCancelled", counts.changed);
-    return toChangedEvents(counts);
+    return toChangedEventCounts(counts);
   }
 
   async reschedule(selector: WithTopicRef<EventSelector>, at: number): Promise<ChangedEvents> {
     const change = createRescheduleChange(at, this.#clock.now());
-    return toChangedEvents(await this.#model.changes.changeAll(selector, change));
+    return toChangedEventCounts(await this.#model.changes.changeAll(selector, change));
   }
 
   async stateOf(topic: TopicRef, id: string): Promise<EventState | undefined> {
@@ -67,9 +67,9 @@ export class EventQueries {
 
   async get(topic: TopicRef, id: string): Promise<StoredEvent | undefined> {
     checkWellFormedUnicode("Event id", id);
-    const place = await this.#model.changes.find(topic, id);
-    if (place === undefined) return undefined;
-    const { partition, offset } = place;
+    const location = await this.#model.changes.find(topic, id);
+    if (location === undefined) return undefined;
+    const { partition, offset } = location;
     const block = findBlock(this.#shard.durable, partition, offset);
     if (block === undefined) return undefined;
     const position = offset - block.firstOffset;
@@ -99,7 +99,7 @@ export class EventQueries {
 }
 
 /** Copies the model's counts into a plain result object. */
-export function toChangedEvents(counts: ChangeCounts): ChangedEvents {
+export function toChangedEventCounts(counts: ChangeCounts): ChangedEvents {
   const { changed, pending, ready, retrying, running, finished, unknown } = counts;
   return { changed, pending, ready, retrying, running, finished, unknown };
 }

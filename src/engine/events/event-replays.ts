@@ -13,19 +13,19 @@ import type { Shard } from "../../shard/shard.ts";
 import type { EncodedEvent } from "./encoded-events.ts";
 import type { ReplayOptions, StoredEvent } from "./events-api.ts";
 
-export interface EventReplaysOptions {
+export interface EventReplayServiceOptions {
   readonly shard: Shard;
   readonly model: EventsModel;
   readonly clock: Clock;
 }
 
-export class EventReplays {
+export class EventReplayService {
   readonly #model: EventsModel;
   readonly #source: ReplayDependencies;
   /** The replays whose consumers are waiting for the next event. */
   readonly #waiting = new Set<Replay>();
 
-  constructor({ shard, model, clock }: EventReplaysOptions) {
+  constructor({ shard, model, clock }: EventReplayServiceOptions) {
     this.#model = model;
     this.#source = { shard, clock, reads: model.reads, waiting: this.#waiting };
   }

@@ -5,7 +5,7 @@
 import type { EventDelivery, Subscription } from "./events-api.ts";
 
 /** An event being processed by a handler. */
-export interface TakenEvent extends EventDelivery {
+export interface InProgressDelivery extends EventDelivery {
   /** True once the handler has acknowledged, rejected or postponed the event. */
   readonly isAnswered: boolean;
   /** Keeps the delivery from timing out until the returned function is called. */
@@ -14,14 +14,14 @@ export interface TakenEvent extends EventDelivery {
   abort(reason: Error): void;
 }
 
-export interface EventSource extends Subscription {
+export interface PullSubscription extends Subscription {
   /** Waits for the next event and marks it as in progress. Resolves to undefined after close(). */
-  take(): Promise<TakenEvent | undefined>;
+  take(): Promise<InProgressDelivery | undefined>;
   /**
    * Returns a buffered event, if any, without waiting. The calling handler has just finished
    * `before`.
    */
-  takeAfter(before: TakenEvent): TakenEvent | undefined;
+  takeAfter(before: InProgressDelivery): InProgressDelivery | undefined;
   /**
    * Ends the subscription. Events that were neither acknowledged nor rejected fail with `error`.
    */
@@ -37,7 +37,9 @@ export const consumerLeftMessage = "Consumer left without an answer";
  * Yields events until the source is closed. Leaving the loop fails any events that were neither
  * acknowledged nor rejected.
  */
-export async function* iterateEvents(source: EventSource): AsyncGenerator<EventDelivery, void> {
+export async function* iterateEvents(
+  source: PullSubscription,
+): AsyncGenerator<EventDelivery, void> {
   try {
     for (;;) {
       const event = await source.take();

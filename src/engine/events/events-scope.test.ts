@@ -4,13 +4,16 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import type { FixtureOptions, Inbox, ReceivedEvent } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
-import type { CoreTransactionScope } from "../library/database-api.ts";
+import type { SyncTransactionWithoutJobs } from "../library/database-api.ts";
 import type { WorkFailure, WorkHandler } from "./events-api.ts";
 
 /** Consumers that increment the key "done" in the transaction that acknowledges each event. */
 async function opened(t: TestContext, options: FixtureOptions = {}) {
   const db = await EngineFixture.start(t, options);
-  const count = (event: ReceivedEvent | undefined, then?: (tx: CoreTransactionScope) => void) => {
+  const count = (
+    event: ReceivedEvent | undefined,
+    then?: (tx: SyncTransactionWithoutJobs) => void,
+  ) => {
     assert.ok(event);
     return db.engine.transact((tx) => {
       tx.keys().increment("done");
@@ -146,7 +149,7 @@ for (const attempt of [1, 2]) {
     if (attempt === 2) await inbox.nackAll("busy");
     await db.advance(1000);
     const [first, then, last] = inbox.take();
-    const again = (tx: CoreTransactionScope, id: string, delay: number) => {
+    const again = (tx: SyncTransactionWithoutJobs, id: string, delay: number) => {
       tx.events.publish(db.event(id, db.now + delay), { replace: true });
     };
     await count(first, (tx) => again(tx, "first", 5000));

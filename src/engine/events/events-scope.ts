@@ -12,12 +12,12 @@ import { checkIdFormat } from "./batch-queries.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
 import { publishInTransaction } from "./event-publishing.ts";
-import { toChangedEvents, createRescheduleChange } from "./event-queries.ts";
+import { toChangedEventCounts, createRescheduleChange } from "./event-queries.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 
 /** Returns the event operations bound to a running transaction. */
-export function createEventsScope(
+export function createTransactionEventsApi(
   model: EventsModel,
   tx: Transaction,
   namespaceId: number,
@@ -25,8 +25,11 @@ export function createEventsScope(
   return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findWhole(ref) });
 }
 
-/** Like createEventsScope(), for changes that were routed to this shard's partitions of a topic. */
-export function createRoutedEventsScope(
+/**
+ * Like createTransactionEventsApi(), for changes that were routed to this shard's partitions of a
+ * topic.
+ */
+export function createShardTransactionEventsApi(
   model: EventsModel,
   tx: Transaction,
   namespaceId: number,
@@ -52,11 +55,15 @@ function scopeOf(
   };
   const cancelEvents = (selector: EventSelector): ChangedEvents => {
     const change = { kind: "cancel" } as const;
-    return tx.savepoint(() => toChangedEvents(model.changes.change(tx, within(selector), change)));
+    return tx.savepoint(() =>
+      toChangedEventCounts(model.changes.change(tx, within(selector), change)),
+    );
   };
   const rescheduleEvents = (selector: EventSelector, at: number): ChangedEvents => {
     const change = createRescheduleChange(at, tx.now);
-    return tx.savepoint(() => toChangedEvents(model.changes.change(tx, within(selector), change)));
+    return tx.savepoint(() =>
+      toChangedEventCounts(model.changes.change(tx, within(selector), change)),
+    );
   };
   return {
     publish: (event, options = {}) => {

@@ -18,9 +18,9 @@ import type {
   EncodedPublishOptions,
   EncodedDeliveryOutcome,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
-  GuardedEventsApi,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
+  EventsAccessControlApi,
 } from "./encoded-events.ts";
 import { eventCountsOf, countSubscriptions } from "./event-counts.ts";
 import type { EventCounts } from "./event-counts.ts";
@@ -62,7 +62,7 @@ import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/message
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkDelay } from "./check-delay.ts";
 import { EventPoll, emptyPoll, POLL_EVENTS_MAX } from "./event-poll.ts";
-import type { EncodedPoll, EventPollingApi, EventPollOptions } from "./event-poll.ts";
+import type { EventPollHandle, EventPollingApi, EventPollOptions } from "./event-poll.ts";
 import { runInPublishSpan } from "./event-spans.ts";
 import {
   checkPositiveIntegerUpTo,
@@ -77,7 +77,7 @@ import { SharedEventServices } from "./shared-event-services.ts";
 import type { EventsServiceOptions } from "./shared-event-services.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
-export interface EventsServiceScope {
+export interface NamespaceEventsOptions {
   readonly parts: SharedEventServices;
   readonly namespaceId: () => number;
   readonly isVisible?: TopicVisibilityFilter | undefined;
@@ -89,10 +89,10 @@ export interface EventsServiceScope {
 export interface NamespaceEventsApi
   extends
     EventsApi,
-    Omit<EncodedEventsApi, keyof GuardedEventsApi>,
+    Omit<EncodedEventsApi, keyof EventsAccessControlApi>,
     EventPollingApi,
-    GuardedEventsApi {
-  readonly scope: EventsServiceScope;
+    EventsAccessControlApi {
+  readonly scope: NamespaceEventsOptions;
   /** Returns the service for another namespace. `namespaceId` runs on every call and may throw. */
   inNamespace(namespaceId: () => number): NamespaceEventsApi;
   withTopics(isVisible: TopicVisibilityFilter): NamespaceEventsApi;
@@ -102,7 +102,7 @@ export interface NamespaceEventsApi
 
 /** The event operations of one namespace on the local shard. */
 export class EventsService implements NamespaceEventsApi {
-  readonly scope: EventsServiceScope;
+  readonly scope: NamespaceEventsOptions;
   readonly #model: EventsModel;
   readonly #clock: Clock;
   readonly #parts: SharedEventServices;
@@ -110,7 +110,7 @@ export class EventsService implements NamespaceEventsApi {
   /** Filters the topics that the user may see. If undefined, all topics are visible. */
   readonly #isVisible: TopicVisibilityFilter | undefined;
 
-  private constructor(scope: EventsServiceScope) {
+  private constructor(scope: NamespaceEventsOptions) {
     const { parts, namespaceId, isVisible } = scope;
     const { model, clock } = parts.options;
     this.scope = scope;
@@ -243,8 +243,8 @@ export class EventsService implements NamespaceEventsApi {
 
   async subscribeEncoded(
     options: EncodedSubscribeOptions,
-    subscriber: EncodedSubscriber,
-  ): Promise<EncodedSubscription> {
+    subscriber: EncodedEventSubscriber,
+  ): Promise<EncodedEventSubscription> {
     const { handlers = 1, occupied = 0 } = options;
     checkPositiveIntegerUpTo("Subscription handlers", handlers, SUBSCRIPTION_CREDITS_MAX);
     const request = toEncodedSubscribeRequest(this.#model, this.#within(options), handlers);
@@ -254,11 +254,11 @@ export class EventsService implements NamespaceEventsApi {
     return createEncodedSubscription(this.#model, member, warning);
   }
 
-  takeEncoded({ topic, group, count, waitMs }: EventPollOptions): EncodedPoll {
+  takeEncoded({ topic, group, count, waitMs }: EventPollOptions): EventPollHandle {
     checkPositiveIntegerUpTo("Count", count, POLL_EVENTS_MAX);
     if (group === "") throw new CronosError("INVALID_ARGUMENT", "take requires a group name");
-    const asked = { topic, group, credits: count, batchSize: 1 };
-    const request = toSubscribeRequest(this.#within(asked));
+    const subscribeOptions = { topic, group, credits: count, batchSize: 1 };
+    const request = toSubscribeRequest(this.#within(subscribeOptions));
     // Answer a non-blocking poll of a missing topic at once. Otherwise every such poll would create
     // the topic and remove it again.
     if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return emptyPoll;

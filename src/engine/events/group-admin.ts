@@ -14,7 +14,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { readBlockedKeysPage } from "./blocked-keys.ts";
 import { noBindings, checkGroupChangeable, checkGroupJoinable } from "./bound-groups.ts";
-import type { BindingLookup } from "./bound-groups.ts";
+import type { BindingExistenceChecks } from "./bound-groups.ts";
 import type { GroupInfo, GroupLimits, Page, SeekPosition } from "./events-api.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 
@@ -22,13 +22,13 @@ export class GroupAdmin {
   readonly #shard: Shard;
   readonly #model: EventsModel;
   readonly #clock: Clock;
-  readonly #bindings: BindingLookup;
+  readonly #bindings: BindingExistenceChecks;
 
   constructor(options: {
     readonly shard: Shard;
     readonly model: EventsModel;
     readonly clock: Clock;
-    readonly bindings?: BindingLookup;
+    readonly bindings?: BindingExistenceChecks;
   }) {
     this.#shard = options.shard;
     this.#model = options.model;

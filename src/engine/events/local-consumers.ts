@@ -16,21 +16,21 @@ import type { WorkerDependencies } from "./worker.ts";
 /** The default credits of an in-process subscription, which prefetches only as much as it needs. */
 const CREDITS_DEFAULT = 1000;
 
-interface LocalConsumersParts {
+interface ConsumerManagerDependencies {
   readonly model: EventsModel;
   readonly clock: Clock;
   readonly warn: (message: string) => void;
 }
 
-export class LocalConsumers {
-  readonly #parts: LocalConsumersParts;
+export class InProcessConsumerManager {
+  readonly #parts: ConsumerManagerDependencies;
   readonly #startQueue: HandlerStartQueue;
   readonly #subscriptions = new Set<LocalSubscription>();
   readonly #workers = new Set<Worker>();
   /** While closing, running handlers may still use the database, but no new handlers start. */
   #isClosing = false;
 
-  constructor(parts: LocalConsumersParts) {
+  constructor(parts: ConsumerManagerDependencies) {
     this.#parts = parts;
     this.#startQueue = new HandlerStartQueue(parts.clock);
   }

@@ -3,21 +3,21 @@ import { toCronosError } from "../../base/errors.ts";
 import type { EventsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/throttled-warnings.ts";
 import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
 
-interface ListenerParts {
+interface ListenerDependencies {
   readonly clock: Clock;
   readonly metrics: EngineMetrics;
   readonly warn: (message: string) => void;
 }
 
 export function createEventsModelListener(
-  parts: ListenerParts,
+  parts: ListenerDependencies,
   fireLag: DeliveryLagStats,
 ): EventsListener {
   const { metrics, warn } = parts;
-  const rare = new ThrottledWarnings(parts);
+  const rare = new WarningThrottle(parts);
   return {
     delivered: (events) => metrics.count("eventsDelivered", events),
     acknowledged: (events) => metrics.count("eventsAcknowledged", events),

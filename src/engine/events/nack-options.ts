@@ -4,15 +4,22 @@ import type {
   SuccessOutcome,
 } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
-import { checkShape, objectWithFields, flag, number, optional, text } from "../common/shape.ts";
+import {
+  checkShape,
+  objectWithFields,
+  booleanOrNullShape,
+  numberShape,
+  optional,
+  textShape,
+} from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { NackOptions } from "./events-api.ts";
 import type { AckOptions } from "./results-api.ts";
 
 export const nackOptionsShape = objectWithFields<NackOptions>({
-  delayMs: optional(number),
-  stack: optional(text),
-  final: optional(flag),
+  delayMs: optional(numberShape),
+  stack: optional(textShape),
+  final: optional(booleanOrNullShape),
 });
 
 const acknowledged: SuccessOutcome = { ok: true };
@@ -24,7 +31,7 @@ const acknowledged: SuccessOutcome = { ok: true };
 export function ackOutcome(options: AckOptions | undefined): SuccessOutcome {
   const result = options?.result;
   if (result === undefined) return acknowledged;
-  checkShape(text, result, "ack() options.result");
+  checkShape(textShape, result, "ack() options.result");
   checkTextSize("Result", result, RESULT_BYTES_MAX);
   return { ok: true, result };
 }

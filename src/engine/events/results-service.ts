@@ -11,10 +11,10 @@ import { checkTopicName } from "../../models/events/topics/catalog.ts";
 import type { FailurePolicy } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { awaitResult, endsResultWait } from "./await-result.ts";
+import { awaitResult, isResultFinalOrUpdated } from "./await-result.ts";
 import type { ResultOptions } from "./results-api.ts";
 
-export class ResultsService {
+export class EventResultsService {
   readonly #shard: Shard;
   readonly #model: EventsModel;
   readonly #clock: Clock;
@@ -38,7 +38,7 @@ export class ResultsService {
     };
     return awaitResult(this.#clock, options, async (waitMs) => {
       let found = find();
-      if (waitMs > 0 && found !== undefined && !endsResultWait(found.value, options)) {
+      if (waitMs > 0 && found !== undefined && !isResultFinalOrUpdated(found.value, options)) {
         await this.#changeOf(found.place, waitMs, options.signal);
         found = find();
       }
@@ -71,13 +71,13 @@ export class ResultsService {
   }
 
   async #changeOf(
-    place: EventLocation,
+    location: EventLocation,
     waitMs: number,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     let wake = (): void => {};
     const woken = new Promise<void>((resolve) => (wake = () => resolve()));
-    const remove = this.#model.results.waiters.add(place, wake);
+    const remove = this.#model.results.waiters.add(location, wake);
     const alive = this.#clock.keepAlive();
     const timer = waitMs === Infinity ? undefined : this.#clock.after(waitMs, wake);
     signal?.addEventListener("abort", wake);

@@ -106,14 +106,18 @@ export function resumeIdToSeekTarget(
   id: string,
   of: { readonly topic: TopicRef; readonly partition?: number | undefined },
 ): SeekTarget {
-  const place = decodeResumeId(dispatcher.open.key, id);
+  const position = decodeResumeId(dispatcher.open.key, id);
   const topic = catalog.find(of.topic);
-  const isOfTopic = place !== undefined && place.topicId === topic?.id;
-  const resume = isOfTopic ? sentOf(place, topic, of.partition) : undefined;
+  const isSameTopic = position !== undefined && position.topicId === topic?.id;
+  const resume = isSameTopic ? sentOf(position, topic, of.partition) : undefined;
   if (resume !== undefined) return { resume };
   // Accept a resume id that points to the beginning of a topic that no longer exists. An empty
   // topic is removed when its consumers leave, so it may have been recreated with a new topic id.
-  if (place !== undefined && isBeginning(place) && catalog.byId(place.topicId) === undefined) {
+  if (
+    position !== undefined &&
+    isBeginning(position) &&
+    catalog.byId(position.topicId) === undefined
+  ) {
     return "earliest";
   }
   const whose = of.partition === undefined ? "" : `partition ${of.partition} of `;
@@ -128,13 +132,13 @@ export function resumeIdToSeekTarget(
 function sentOf(
   { firstPartition, isOfKeys, partitions }: ResumePosition,
   topic: Topic,
-  asked: number | undefined,
+  requested: number | undefined,
 ): ReadonlyMap<number, PartitionResumePosition> | undefined {
   const { partitions: width } = topic.settings;
-  const isWhole = asked === undefined || width === 1;
+  const isWhole = requested === undefined || width === 1;
   const isRight = isWhole
     ? !isOfKeys && firstPartition === 0 && partitions.length % width === 0
-    : (isOfKeys || partitions.length === 1) && firstPartition === asked % width;
+    : (isOfKeys || partitions.length === 1) && firstPartition === requested % width;
   if (!isRight) return undefined;
   const step = isWhole ? 1 : width;
   return new Map(partitions.map((sent, k) => [firstPartition + k * step, sent]));

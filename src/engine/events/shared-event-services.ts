@@ -2,18 +2,18 @@
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { ResultsService } from "./results-service.ts";
-import type { BindingLookup } from "./bound-groups.ts";
+import { EventResultsService } from "./results-service.ts";
+import type { BindingExistenceChecks } from "./bound-groups.ts";
 import { DeadLetterAdmin } from "./dead-letter-admin.ts";
 import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
 import { GroupAdmin } from "./group-admin.ts";
 import { EventPublishService } from "./event-publishing.ts";
-import { EventQueries } from "./event-queries.ts";
-import { EventReplays } from "./event-replays.ts";
+import { EventLookupAndChangeService } from "./event-queries.ts";
+import { EventReplayService } from "./event-replays.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { TopicAdmin } from "./topic-admin.ts";
-import { LocalConsumers } from "./local-consumers.ts";
+import { InProcessConsumerManager } from "./local-consumers.ts";
 
 export interface EventsServiceOptions {
   readonly shard: Shard;
@@ -25,7 +25,7 @@ export interface EventsServiceOptions {
   /** Returns a namespace's full name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
   /** Checks whether a binding exists. If omitted, there are no bindings. */
-  readonly bindings?: BindingLookup;
+  readonly bindings?: BindingExistenceChecks;
 }
 
 export class SharedEventServices {
@@ -34,23 +34,23 @@ export class SharedEventServices {
   readonly groups: GroupAdmin;
   readonly deadLetters: DeadLetterAdmin;
   readonly publishing: EventPublishService;
-  readonly queries: EventQueries;
-  readonly replays: EventReplays;
-  readonly results: ResultsService;
-  readonly localConsumers: LocalConsumers;
+  readonly queries: EventLookupAndChangeService;
+  readonly replays: EventReplayService;
+  readonly results: EventResultsService;
+  readonly localConsumers: InProcessConsumerManager;
   isClosed = false;
   readonly options: EventsServiceOptions;
 
   constructor(options: EventsServiceOptions) {
     this.options = options;
-    this.localConsumers = new LocalConsumers(options);
+    this.localConsumers = new InProcessConsumerManager(options);
     this.schedules = new SchedulesService(options);
     this.topics = new TopicAdmin(options);
     this.groups = new GroupAdmin(options);
     this.deadLetters = new DeadLetterAdmin(options);
     this.publishing = new EventPublishService(options);
-    this.queries = new EventQueries(options);
-    this.replays = new EventReplays(options);
-    this.results = new ResultsService(options);
+    this.queries = new EventLookupAndChangeService(options);
+    this.replays = new EventReplayService(options);
+    this.results = new EventResultsService(options);
   }
 }

@@ -13,7 +13,7 @@ import type { Delivery, GroupMember, Subscriber } from "../../models/events/grou
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import type { EventSource, TakenEvent } from "./event-source.ts";
+import type { PullSubscription, InProgressDelivery } from "./event-source.ts";
 import { iterateEvents } from "./event-source.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
 import { checkDelay } from "./check-delay.ts";
@@ -29,7 +29,7 @@ import { findOutcomeError } from "../../models/events/deliveries/delivery-outcom
 const PREFETCH_MS = 10;
 const PREFETCH_MAX = 1000;
 
-export class LocalSubscription implements EventSource, Subscriber {
+export class LocalSubscription implements PullSubscription, Subscriber {
   readonly #model: EventsModel;
   readonly #clock: Clock;
   readonly #startQueue: HandlerStartQueue;
@@ -37,7 +37,7 @@ export class LocalSubscription implements EventSource, Subscriber {
   #member: GroupMember | undefined;
   readonly #queue = new Fifo<Delivery>();
   /** The events that handlers are processing. */
-  readonly #inProgress = new Map<Delivery, LocalEvent>();
+  readonly #inProgress = new Map<Delivery, LocalEventDelivery>();
   readonly #onClosed: () => void;
   readonly #alive: Timer;
   #waiting: (() => void)[] = [];
@@ -123,7 +123,7 @@ export class LocalSubscription implements EventSource, Subscriber {
     return iterateEvents(this);
   }
 
-  async take(): Promise<TakenEvent | undefined> {
+  async take(): Promise<InProgressDelivery | undefined> {
     for (;;) {
       const event = this.#next();
       if (event !== undefined) return event;
@@ -137,8 +137,9 @@ export class LocalSubscription implements EventSource, Subscriber {
     }
   }
 
-  takeAfter(before: TakenEvent): TakenEvent | undefined {
-    const done = before instanceof LocalEvent ? LocalEvent.deliveryOf(before) : undefined;
+  takeAfter(before: InProgressDelivery): InProgressDelivery | undefined {
+    const done =
+      before instanceof LocalEventDelivery ? LocalEventDelivery.deliveryOf(before) : undefined;
     if (done !== undefined) this.#startQueue.end(done);
     return this.#next(before.isAnswered ? undefined : done);
   }
@@ -147,7 +148,7 @@ export class LocalSubscription implements EventSource, Subscriber {
    * Takes the next buffered event if a handler may start now. `done` is the delivery that the same
    * handler has just finished and is about to acknowledge.
    */
-  #next(done?: Delivery): LocalEvent | undefined {
+  #next(done?: Delivery): LocalEventDelivery | undefined {
     while (!this.#startQueue.isStarting) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;
@@ -159,7 +160,7 @@ export class LocalSubscription implements EventSource, Subscriber {
       this.#model.inWork.started(delivery, done);
       this.#startQueue.begin(delivery);
       this.#wakeNext();
-      const event = new LocalEvent(this.#model, delivery, this.#onAnswered);
+      const event = new LocalEventDelivery(this.#model, delivery, this.#onAnswered);
       if (delivery.isOpen) this.#inProgress.set(delivery, event);
       return event;
     }
@@ -200,10 +201,10 @@ export class LocalSubscription implements EventSource, Subscriber {
     const perMs = this.#taken / Math.max(now - this.#fetchedAt, 0.01);
     const quick = Math.min(2 * this.#taken, Math.floor(perMs * PREFETCH_MS), PREFETCH_MAX);
     // Prefetch nothing in a group with limits, because buffered events would count as in progress.
-    const ahead = member.group.isLimited ? 0 : quick;
+    const prefetchCount = member.group.isLimited ? 0 : quick;
     this.#taken = 0;
     this.#fetchedAt = now;
-    this.#requested = this.#waiting.length + ahead;
+    this.#requested = this.#waiting.length + prefetchCount;
     member.want(this.#requested);
     this.#model.dispatcher.requestPump(member.group);
   }
@@ -220,7 +221,7 @@ export class LocalSubscription implements EventSource, Subscriber {
 }
 
 /** A delivered event. It is a class rather than closures because one is allocated per event. */
-class LocalEvent implements TakenEvent {
+class LocalEventDelivery implements InProgressDelivery {
   readonly topic: string;
   readonly id: string;
   readonly at: number;
@@ -262,7 +263,7 @@ class LocalEvent implements TakenEvent {
     this.#onAnswered = onAnswered;
   }
 
-  static deliveryOf(event: LocalEvent): Delivery {
+  static deliveryOf(event: LocalEventDelivery): Delivery {
     return event.#delivery;
   }
 

@@ -16,9 +16,9 @@ import { WORKER_GROUP_NAME_DEFAULT } from "../../models/events/results/event-res
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, untraced } from "../../ports/tracing.ts";
-import { checkShape, objectWithFields, number, optional } from "../common/shape.ts";
+import { checkShape, objectWithFields, numberShape, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { EventSource, TakenEvent } from "./event-source.ts";
+import type { PullSubscription, InProgressDelivery } from "./event-source.ts";
 import { runInHandlerSpan } from "./event-spans.ts";
 import type {
   EventWorker,
@@ -34,11 +34,11 @@ const RESUBSCRIBE_MS = 1000;
 const WARN_INTERVAL_MS = 1000;
 
 type CloseOptions = NonNullable<Parameters<EventWorker["close"]>[0]>;
-const closeOptions = objectWithFields<CloseOptions>({ timeoutMs: optional(number) });
+const closeOptionsShape = objectWithFields<CloseOptions>({ timeoutMs: optional(numberShape) });
 
 export interface WorkerDependencies {
   readonly clock: Clock;
-  readonly subscribe: (options: SubscribeOptions) => EventSource;
+  readonly subscribe: (options: SubscribeOptions) => PullSubscription;
   readonly warn: (message: string) => void;
   readonly onClosed: (worker: Worker) => void;
 }
@@ -49,9 +49,9 @@ export class Worker implements EventWorker {
   readonly #handler: WorkHandler;
   readonly #parts: WorkerDependencies;
   readonly #concurrency: number;
-  readonly #running = new Set<TakenEvent>();
+  readonly #running = new Set<InProgressDelivery>();
   readonly #settlements = new Set<Promise<void>>();
-  #source: EventSource;
+  #source: PullSubscription;
   #renewal: Promise<void> | undefined;
   #isClosing = false;
   #wakeUp: () => void = () => {};
@@ -77,18 +77,18 @@ export class Worker implements EventWorker {
   }
 
   async close(options: CloseOptions = {}): Promise<void> {
-    checkShape(closeOptions, options, "close() options");
+    checkShape(closeOptionsShape, options, "close() options");
     const { timeoutMs } = options;
     if (timeoutMs !== undefined) checkDelay("Close timeoutMs", timeoutMs);
     this.#isClosing = true;
     this.#wakeUp();
-    let patience: Timer | undefined;
+    let closeTimer: Timer | undefined;
     if (timeoutMs !== undefined) {
-      patience = this.#parts.clock.after(timeoutMs, () => this.#giveBackAll());
+      closeTimer = this.#parts.clock.after(timeoutMs, () => this.#giveBackAll());
     }
     await this.#source.close();
     await this.done.catch(() => undefined);
-    patience?.cancel();
+    closeTimer?.cancel();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -117,7 +117,7 @@ export class Worker implements EventWorker {
   async #run(): Promise<void> {
     while (!this.#isClosing) {
       const source = this.#source;
-      let event: TakenEvent | undefined;
+      let event: InProgressDelivery | undefined;
       try {
         event = await source.take();
       } catch (error) {
@@ -130,13 +130,13 @@ export class Worker implements EventWorker {
   }
 
   /** Resubscribes after a delay. All runners share the new subscription. */
-  async #resubscribe(ended: EventSource): Promise<void> {
+  async #resubscribe(ended: PullSubscription): Promise<void> {
     await Promise.all([ended.close(), this.#pause()]);
     if (!this.#isClosing) this.#source = this.#subscribe();
     this.#renewal = undefined;
   }
 
-  #subscribe(): EventSource {
+  #subscribe(): PullSubscription {
     const { topic, group = WORKER_GROUP_NAME_DEFAULT, partition, from } = this.#options;
     return this.#parts.subscribe({
       topic,
@@ -157,9 +157,9 @@ export class Worker implements EventWorker {
   }
 
   /** Handles `first` and then any buffered events, without running other code in between. */
-  async #handle(first: TakenEvent, source: EventSource): Promise<void> {
-    for (let event: TakenEvent | undefined = first; event !== undefined;) {
-      const current: TakenEvent = event;
+  async #handle(first: InProgressDelivery, source: PullSubscription): Promise<void> {
+    for (let event: InProgressDelivery | undefined = first; event !== undefined;) {
+      const current: InProgressDelivery = event;
       event = undefined;
       const release = current.hold();
       this.#running.add(current);
@@ -183,19 +183,19 @@ export class Worker implements EventWorker {
   }
 
   /** Rejects the event whose handler has thrown, and reports the failure. */
-  #fail(event: TakenEvent, error: unknown): void {
+  #fail(event: InProgressDelivery, error: unknown): void {
     // An event that was cancelled, rescheduled or released by close() is not a handler failure.
-    const isTakenAway = isCronosError(event.signal.reason, "CLOSED");
+    const isRevoked = isCronosError(event.signal.reason, "CLOSED");
     const final = isPermanentError(error);
     const nack = () =>
       event.nack(formatErrorSummary(error), { stack: formatTruncatedStack(error), final });
-    const isLogged = !isTakenAway && this.#options.onFailure === undefined;
+    const isLogged = !isRevoked && this.#options.onFailure === undefined;
     if (isLogged && (final || event.isLastAttempt) && !event.isAnswered) {
       this.#settle(event, () => this.#logDeadLetter({ event, error }, nack()));
       return;
     }
     this.#settle(event, nack);
-    if (!isTakenAway) this.#report({ event, error });
+    if (!isRevoked) this.#report({ event, error });
   }
 
   /** Logs the dead letter once its rejection is durable, since it is not dead before that. */
@@ -211,7 +211,7 @@ export class Worker implements EventWorker {
     this.#warn(`${what}: ${formatErrorTrace(failure.error)}`, this.#warnings.deadLetter);
   }
 
-  #callInSpan(event: TakenEvent): Promise<unknown> {
+  #callInSpan(event: InProgressDelivery): Promise<unknown> {
     const { group = WORKER_GROUP_NAME_DEFAULT } = this.#options;
     return runInHandlerSpan(event, group, () => this.#callHandler(event));
   }
@@ -219,14 +219,18 @@ export class Worker implements EventWorker {
   /**
    * Calls the handler and returns its result. The call fails if the handler throws or times out.
    */
-  #callHandler(event: TakenEvent): unknown {
+  #callHandler(event: InProgressDelivery): unknown {
     const { timeoutMs } = this.#options;
     // The event doubles as the context, so its signal is created only if the handler reads it.
     const work = this.#parts.clock.handle(() => this.#handler(event, event));
     return timeoutMs === undefined ? work : this.#withTimeout(timeoutMs, event, work);
   }
 
-  async #withTimeout(timeoutMs: number, event: TakenEvent, work: unknown): Promise<unknown> {
+  async #withTimeout(
+    timeoutMs: number,
+    event: InProgressDelivery,
+    work: unknown,
+  ): Promise<unknown> {
     let timer: Timer | undefined;
     const expired = new Promise<never>((_, reject) => {
       timer = this.#parts.clock.after(timeoutMs, () => {
@@ -248,7 +252,7 @@ export class Worker implements EventWorker {
    * Sends `answer` (an acknowledgement or rejection) in the background, unless the event's handler
    * has already answered.
    */
-  #settle(event: TakenEvent, answer: () => Promise<void>): void {
+  #settle(event: InProgressDelivery, answer: () => Promise<void>): void {
     if (event.isAnswered) return;
     const answered = answer().then(
       () => {

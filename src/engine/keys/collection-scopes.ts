@@ -45,7 +45,7 @@ import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
 type ModelFunction<Request, Result> = (tx: Transaction, keys: KeyContext, of: Request) => Result;
 
-class CollectionScope {
+class CollectionOperationsBase {
   readonly #tx: Transaction;
   readonly #keys: KeyContext;
 
@@ -63,7 +63,7 @@ class CollectionScope {
   }
 }
 
-export class ListsInTransaction extends CollectionScope implements ListScope {
+export class TransactionListOperations extends CollectionOperationsBase implements ListScope {
   push(key: Bytes, ...given: Value[]): number {
     const values = given.map(valueToBytes);
     return this.write(key, pushElements, { key: toBinaryKey(key), end: "right", values });
@@ -124,7 +124,7 @@ export class ListsInTransaction extends CollectionScope implements ListScope {
   }
 }
 
-export class SetsInTransaction extends CollectionScope implements SetScope {
+export class TransactionSetOperations extends CollectionOperationsBase implements SetScope {
   add(key: Bytes, ...members: Value[]): number {
     return this.write(key, addToSet, { key: toBinaryKey(key), members: members.map(memberOf) });
   }
@@ -155,7 +155,10 @@ export class SetsInTransaction extends CollectionScope implements SetScope {
   }
 }
 
-export class SortedSetsInTransaction extends CollectionScope implements SortedScope {
+export class TransactionSortedSetOperations
+  extends CollectionOperationsBase
+  implements SortedScope
+{
   add(key: Bytes, entry: SortedEntry<Value>, options?: SortedAddOptions): boolean {
     return this.addMany(key, [entry], options) > 0;
   }

@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.ts";
 import type { KeyScanProgress, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 
-export interface KeyPrefixScope {
+export interface NamespacedKeyPrefix {
   readonly namespace: string;
   readonly prefix: Key;
 }
@@ -10,12 +10,12 @@ export interface KeyPrefixScope {
 export interface CrossShardKeysApi {
   /** Like scanKeySlice(), across all shards. */
   slice(
-    place: KeyPrefixScope,
+    place: NamespacedKeyPrefix,
     scan: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
   ): Promise<KeyScanProgress>;
   /** Like findNearestKey(), across all shards. */
   neighbour(
-    place: KeyPrefixScope,
+    place: NamespacedKeyPrefix,
     search: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
   ): Promise<Key | undefined>;
   delete(namespace: string, keys: readonly Key[]): Promise<void>;

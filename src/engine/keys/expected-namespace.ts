@@ -12,17 +12,17 @@ import type { NamespaceState } from "../../models/namespaces/namespaces.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
-export interface ExpectedNamespace {
+export interface ExpectedNamespaceResolution {
   readonly name: string;
   readonly id: NamespaceState;
 }
 
-export function readExpectedNamespace(view: ReadView, name: string): ExpectedNamespace {
+export function readExpectedNamespace(view: ReadView, name: string): ExpectedNamespaceResolution {
   return { name, id: namespaceState(view, name) };
 }
 
 /** Returns the namespace, or throws the error that a real lookup would throw. */
-export function requireLiveNamespace(assumed: ExpectedNamespace): SessionNamespace {
+export function requireLiveNamespace(assumed: ExpectedNamespaceResolution): SessionNamespace {
   if (assumed.id === "missing") throw noSuchNamespaceErrorWithHint(assumed.name);
   if (assumed.id === "removed") throw namespaceBeingRemovedError(assumed.name);
   return assumed as SessionNamespace;

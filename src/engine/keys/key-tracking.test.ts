@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Key } from "../../base/key.ts";
-import { ClientCacheTracking } from "./key-tracking.ts";
+import { ClientCacheTracker } from "./key-tracking.ts";
 import type { CachingClient } from "./key-tracking.ts";
 
 const others = {};
 
-function tracker(tracking: ClientCacheTracking, options: Partial<CachingClient> = {}) {
+function tracker(tracking: ClientCacheTracker, options: Partial<CachingClient> = {}) {
   const heard: string[] = [];
   const forget = (keys: readonly Key[] | undefined): void => void heard.push(keys?.join() ?? "all");
   const id = tracking.newId();
@@ -14,7 +14,7 @@ function tracker(tracking: ClientCacheTracking, options: Partial<CachingClient> 
 }
 
 function change(
-  tracking: ClientCacheTracking,
+  tracking: ClientCacheTracker,
   key: Key,
   by: object = others,
   namespaceId = 0,
@@ -22,8 +22,8 @@ function change(
   tracking.changed({ key, by, namespaceId, namespace: "global" });
 }
 
-test("ClientCacheTracking notifies a key's readers once, within its namespace", () => {
-  const tracking = new ClientCacheTracking();
+test("ClientCacheTracker notifies a key's readers once, within its namespace", () => {
+  const tracking = new ClientCacheTracker();
   const own = {};
   const a = tracker(tracking);
   const b = tracker(tracking, { ignored: own });
@@ -51,8 +51,8 @@ test("ClientCacheTracking notifies a key's readers once, within its namespace", 
   );
 });
 
-test("ClientCacheTracking batches the notifications for a prefix", async () => {
-  const tracking = new ClientCacheTracking();
+test("ClientCacheTracker batches the notifications for a prefix", async () => {
+  const tracking = new ClientCacheTracker();
   const own = {};
   const all = tracker(tracking);
   const some = tracker(tracking, { ignored: own, mayKnow: ({ key }) => key !== "a:secret" });
@@ -66,8 +66,8 @@ test("ClientCacheTracking batches the notifications for a prefix", async () => {
   assert.equal(tracking.prefixCount, 1);
 });
 
-test("ClientCacheTracking evicts the oldest keys above its limits and notifies their readers", () => {
-  const tracking = new ClientCacheTracking();
+test("ClientCacheTracker evicts the oldest keys above its limits and notifies their readers", () => {
+  const tracking = new ClientCacheTracker();
   const one = tracker(tracking);
   tracking.add(one, []);
   tracking.keysMax = 3;

@@ -11,7 +11,7 @@
 import { joinKey, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import type { NotifiedKey } from "./pubsub.ts";
+import type { KeyspaceNotificationKey } from "./pubsub.ts";
 
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
 /** The approximate memory overhead per tracked key and per reader. */
@@ -24,17 +24,17 @@ const DROPPED_SINGLY_MAX = 10_000;
 
 /** A client that caches keys. */
 export interface CachingClient {
-  /** A unique id from ClientCacheTracking.newId(). */
+  /** A unique id from ClientCacheTracker.newId(). */
   readonly id: number;
   /** The client's own operation context, if it does not want invalidations for its own writes. */
   readonly ignored: object | undefined;
   /** Returns true if the client may learn the key's name. This is checked only in prefix mode. */
-  mayKnow(about: NotifiedKey): boolean;
+  mayKnow(about: KeyspaceNotificationKey): boolean;
   /** Invalidates these keys in the client's cache, or all keys if `keys` is undefined. */
   forget(keys: readonly Key[] | undefined): void;
 }
 
-export interface ChangedKey extends NotifiedKey {
+export interface ChangedKey extends KeyspaceNotificationKey {
   readonly namespaceId: number;
   /** The context of the operation that changed the key. */
   readonly by: object;
@@ -48,7 +48,7 @@ export interface RemoteCachingClients {
   toggled(): void;
 }
 
-export class ClientCacheTracking {
+export class ClientCacheTracker {
   others: RemoteCachingClients | undefined;
   readonly #trackers = new Map<number, CachingClient>();
   /** The tracker ids for each namespace and key. Some ids may belong to removed trackers. */
@@ -191,12 +191,12 @@ export class ClientCacheTracking {
       // Most trackers get the same keys. Sharing the array lets it be encoded only once.
       const all = [...new Set(about.map(({ key }) => key))];
       for (const tracker of trackers) {
-        const heard = about.filter((each) => {
+        const relevantChanges = about.filter((each) => {
           return tracker.ignored !== each.by && tracker.mayKnow(each);
         });
-        if (heard.length === 0) continue;
-        const isAll = heard.length === about.length;
-        tracker.forget(isAll ? all : [...new Set(heard.map(({ key }) => key))]);
+        if (relevantChanges.length === 0) continue;
+        const isAll = relevantChanges.length === about.length;
+        tracker.forget(isAll ? all : [...new Set(relevantChanges.map(({ key }) => key))]);
       }
     }
   }

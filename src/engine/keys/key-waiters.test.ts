@@ -4,11 +4,11 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyTypes } from "../../models/keys/header.ts";
 import { popElements, pushElements } from "../../models/keys/lists/lists.ts";
 import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
-import { KeyWaiters } from "./key-waiters.ts";
+import { KeyWaiterRegistry } from "./key-waiters.ts";
 
 async function start() {
   const db = await keysFixture();
-  const waiters = new KeyWaiters(db.shard, db.clock);
+  const waiters = new KeyWaiterRegistry(db.shard, db.clock);
   const { space } = db.context();
   const awaited = { space: () => space, keys: ["a", "b"], type: keyTypes.list, timeoutMs: 100 };
   const values = [Buffer.from("x")];

@@ -19,7 +19,7 @@ import type { Shard } from "../../shard/shard.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
-export interface AwaitedKeys {
+export interface KeyWaitCondition {
   /** Resolves the keyspace, again after each namespace change. If it throws, the wait fails. */
   readonly space: () => Keyspace;
   readonly keys: readonly Key[];
@@ -29,7 +29,7 @@ export interface AwaitedKeys {
   readonly timeoutMs: number;
 }
 
-export interface KeyWaitRequest<T> extends AwaitedKeys {
+export interface KeyWaitRequest<T> extends KeyWaitCondition {
   /**
    * Retries the blocked command against the newest state, after `key` was written. Returning a
    * result or throwing ends the wait. If it returns undefined, it must not have written the key, or
@@ -55,7 +55,7 @@ export interface KeyWaitHandle<T> {
 }
 
 export interface RemoteKeyWaitRequest
-  extends AwaitedKeys, Pick<KeyWaitRequest<unknown>, "noticesRemoval"> {
+  extends KeyWaitCondition, Pick<KeyWaitRequest<unknown>, "noticesRemoval"> {
   /**
    * True if the command in the other process may remove elements. Later waiters are then served
    * only after that process has handled its notification.
@@ -93,7 +93,7 @@ interface Queue {
   isOutdated?: boolean;
 }
 
-export class KeyWaiters {
+export class KeyWaiterRegistry {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #waiters = new Set<Waiter>();

@@ -18,7 +18,7 @@ import { toBinaryKey } from "./zmap-scope.ts";
  */
 const POLL_MS_MAX = 30_000;
 
-export interface AwaitedKey {
+export interface SingleKeyWaitRequest {
   readonly namespace: string;
   readonly key: Key;
   readonly type: KeyType;
@@ -31,10 +31,10 @@ export interface AwaitedKey {
 export interface KeyWaitProvider {
   readonly clock: Clock;
   /** Resolves as soon as the key exists, or when the timeout expires. */
-  readonly until: (awaited: AwaitedKey) => Promise<unknown>;
+  readonly until: (awaited: SingleKeyWaitRequest) => Promise<unknown>;
 }
 
-export interface BlockingCallTarget {
+export interface BlockingCallContext {
   readonly namespace: string;
   /** Provides blocking. It is absent inside a transaction, where calls return immediately. */
   readonly waits?: KeyWaitProvider | undefined;
@@ -42,7 +42,7 @@ export interface BlockingCallTarget {
 
 const list = { type: keyTypes.list, operation: "list.wait" };
 const sorted = { type: keyTypes.zset, operation: "sorted.wait" };
-const awaitedBy: Readonly<Record<string, Pick<AwaitedKey, "type" | "operation">>> = {
+const awaitedBy: Readonly<Record<string, Pick<SingleKeyWaitRequest, "type" | "operation">>> = {
   "list.take": list,
   "list.wait": list,
   "sorted.take": sorted,
@@ -53,7 +53,7 @@ const awaitedBy: Readonly<Record<string, Pick<AwaitedKey, "type" | "operation">>
  * Wraps a blocking operation so that `run` is retried until it has a result. Other operations are
  * returned unchanged.
  */
-export function withBlockingRetry<Target extends BlockingCallTarget>(
+export function withBlockingRetry<Target extends BlockingCallContext>(
   name: string,
   run: (target: Target, args: readonly unknown[]) => unknown,
 ): typeof run {

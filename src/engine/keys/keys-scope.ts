@@ -28,9 +28,9 @@ import type { SetOptions } from "../../models/keys/strings.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
-  ListsInTransaction,
-  SetsInTransaction,
-  SortedSetsInTransaction,
+  TransactionListOperations,
+  TransactionSetOperations,
+  TransactionSortedSetOperations,
 } from "./collection-scopes.ts";
 import type { ListScope, SetScope, SortedScope } from "./collections-api.ts";
 import type {
@@ -49,8 +49,8 @@ import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 const PAGE_KEYS = 256;
 
 /** Returns the key operations bound to a running transaction and a keyspace. */
-export function createKeysScope(tx: Transaction, keys: KeyContext): KeysScope {
-  return new KeysInTransaction(tx, keys);
+export function createTransactionKeysApi(tx: Transaction, keys: KeyContext): KeysScope {
+  return new TransactionKeyOperations(tx, keys);
 }
 
 /** One page of a scan. `next` is the position to continue from, or undefined at the end. */
@@ -77,12 +77,12 @@ export function readKeyScanPage(
     match === undefined ? "" : shortenLongName(globPrefix(match)).slice(0, PREFIX_BYTES_MAX);
   const start = from > first ? from : first;
   const { keys: found, next } = listKeys(view, keys, { from: start, limit: PAGE_KEYS });
-  const isBehind = next !== undefined && next.slice(0, first.length) > first;
+  const isPastPrefix = next !== undefined && next.slice(0, first.length) > first;
   const wanted = found.filter((each) => {
     const isType = type === undefined || keyTypes[type] === each.type;
     return isType && (match === undefined || globMatches(match, each.key));
   });
-  return { keys: wanted.map(({ key }) => keyToBytes(key)), next: isBehind ? undefined : next };
+  return { keys: wanted.map(({ key }) => keyToBytes(key)), next: isPastPrefix ? undefined : next };
 }
 
 /**
@@ -91,7 +91,7 @@ export function readKeyScanPage(
 const PREFIX_BYTES_MAX = 800;
 
 /** This is a class rather than closures because one instance is allocated per key operation. */
-class KeysInTransaction implements KeysScope {
+class TransactionKeyOperations implements KeysScope {
   readonly #tx: Transaction;
   readonly #keys: KeyContext;
 
@@ -101,19 +101,19 @@ class KeysInTransaction implements KeysScope {
   }
 
   get hash(): HashScope {
-    return new HashesInTransaction(this.#tx, this.#keys);
+    return new TransactionHashOperations(this.#tx, this.#keys);
   }
 
   get list(): ListScope {
-    return new ListsInTransaction(this.#tx, this.#keys);
+    return new TransactionListOperations(this.#tx, this.#keys);
   }
 
   get sets(): SetScope {
-    return new SetsInTransaction(this.#tx, this.#keys);
+    return new TransactionSetOperations(this.#tx, this.#keys);
   }
 
   get sorted(): SortedScope {
-    return new SortedSetsInTransaction(this.#tx, this.#keys);
+    return new TransactionSortedSetOperations(this.#tx, this.#keys);
   }
 
   get(key: Bytes): Buffer | undefined {
@@ -187,7 +187,7 @@ class KeysInTransaction implements KeysScope {
   }
 }
 
-class HashesInTransaction implements HashScope {
+class TransactionHashOperations implements HashScope {
   readonly #tx: Transaction;
   readonly #keys: KeyContext;
 
@@ -197,8 +197,8 @@ class HashesInTransaction implements HashScope {
   }
 
   get(key: Bytes, field: Bytes): Buffer | undefined {
-    const place = { key: toBinaryKey(key), name: toBinaryKey(field) };
-    return translateKeyErrors(key, () => copyBytes(getField(this.#tx, this.#keys, place)));
+    const location = { key: toBinaryKey(key), name: toBinaryKey(field) };
+    return translateKeyErrors(key, () => copyBytes(getField(this.#tx, this.#keys, location)));
   }
 
   set(key: Bytes, fields: Readonly<Record<string, Value>>): number {

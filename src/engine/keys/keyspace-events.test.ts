@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { KeyspaceEvents } from "./keyspace-events.ts";
+import { KeyspaceEventPublisher } from "./keyspace-events.ts";
 import { PubSub } from "./pubsub.ts";
 
 const global = { id: 0, name: "global" };
 
-test("KeyspaceEvents.notify() publishes enabled classes to both kinds of channels", () => {
+test("KeyspaceEventPublisher.notify() publishes enabled classes to both kinds of channels", () => {
   const pubsub = new PubSub();
-  const events = new KeyspaceEvents(pubsub);
+  const events = new KeyspaceEventPublisher(pubsub);
   const heard: string[] = [];
   pubsub.subscribe("pattern", "__key*", {
     receive: ({ channel, payload }) => heard.push(`${channel} ${Buffer.from(payload)}`),
@@ -37,23 +37,23 @@ const settings: readonly (readonly [given: string, shown: string, enabled: boole
 ];
 
 for (const [given, shown, enabled] of settings) {
-  test(`KeyspaceEvents.setting: ${JSON.stringify(given)} is shown as "${shown}"`, () => {
-    const events = new KeyspaceEvents(new PubSub());
+  test(`KeyspaceEventPublisher.setting: ${JSON.stringify(given)} is shown as "${shown}"`, () => {
+    const events = new KeyspaceEventPublisher(new PubSub());
     events.setting = given;
     assert.equal(events.setting, shown);
     assert.equal(events.enabled, enabled);
   });
 }
 
-test("KeyspaceEvents.setting rejects an unknown class", () => {
-  const events = new KeyspaceEvents(new PubSub());
+test("KeyspaceEventPublisher.setting rejects an unknown class", () => {
+  const events = new KeyspaceEventPublisher(new PubSub());
   assert.throws(() => (events.setting = "KEq"), /Invalid event class character: q/);
   assert.equal(events.setting, "");
 });
 
-test("KeyspaceEvents.notify() attaches the key independently of the channel name", () => {
+test("KeyspaceEventPublisher.notify() attaches the key independently of the channel name", () => {
   const pubsub = new PubSub();
-  const events = new KeyspaceEvents(pubsub);
+  const events = new KeyspaceEventPublisher(pubsub);
   events.setting = "KEA";
   const heard: unknown[] = [];
   pubsub.subscribe("pattern", "*", { receive: ({ about }) => heard.push(about) });

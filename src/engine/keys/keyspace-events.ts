@@ -13,7 +13,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { KeyHitCounters } from "../../models/keys/keys.ts";
 import { databaseOfId } from "../../models/namespaces/databases.ts";
-import { ClientCacheTracking } from "./key-tracking.ts";
+import { ClientCacheTracker } from "./key-tracking.ts";
 import type { PubSub } from "./pubsub.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
@@ -46,10 +46,10 @@ export interface KeyspaceEvent {
   readonly namespace: SessionNamespace;
 }
 
-export class KeyspaceEvents {
+export class KeyspaceEventPublisher {
   readonly #pubsub: PubSub;
   /** The state of client-side caching (CLIENT TRACKING). */
-  readonly tracking = new ClientCacheTracking();
+  readonly tracking = new ClientCacheTracker();
   #setting = "";
   #letters = "";
   /** The number of keys that have expired since startup or CONFIG RESETSTAT. */
@@ -87,8 +87,8 @@ export class KeyspaceEvents {
       });
     }
     const letters = new Set(text.replace("A", allLetters));
-    const told = letters.has("K") || letters.has("E");
-    this.#letters = told ? [...letters].join("") : "";
+    const isEnabled = letters.has("K") || letters.has("E");
+    this.#letters = isEnabled ? [...letters].join("") : "";
     this.#setting = formatSetting(letters);
   }
 

@@ -157,7 +157,7 @@ export class NamespacesService {
 
   create(tx: Transaction, path: string): void {
     createNamespace(tx, path);
-    this.#noteChanging(tx);
+    this.#markChanging(tx);
   }
 
   move(tx: Transaction, from: string, to: string): void {
@@ -219,10 +219,10 @@ export class NamespacesService {
     this.#changed();
     tx.onApplied(() => this.#changed());
     tx.onDurable(this.#onMoved);
-    this.#noteChanging(tx);
+    this.#markChanging(tx);
   }
 
-  #noteChanging(tx: Transaction): void {
+  #markChanging(tx: Transaction): void {
     const before = this.#changing;
     this.#changing = tx;
     tx.onApplied(() => void (this.#changing = undefined));

@@ -19,13 +19,13 @@ export interface PubSubMessage {
   /** The message body. The buffer is not reused, so subscribers may keep it. */
   readonly payload: Uint8Array;
   /** The key of a keyspace notification: only users who may read it get the message. */
-  readonly about?: NotifiedKey | undefined;
+  readonly about?: KeyspaceNotificationKey | undefined;
 }
 
 /**
  * The key that a notification refers to. Both fields are binary strings, for matching ACL rules.
  */
-export interface NotifiedKey {
+export interface KeyspaceNotificationKey {
   readonly key: Key;
   /** The full name of the key's namespace. */
   readonly namespace: string;
@@ -73,7 +73,7 @@ export class PubSub {
    * Sends a message to the channel's subscribers, then to matching patterns. Returns the receiver
    * count.
    */
-  publish(channel: string, payload: Uint8Array, about?: NotifiedKey): number {
+  publish(channel: string, payload: Uint8Array, about?: KeyspaceNotificationKey): number {
     const { channel: channels, pattern: patterns } = this.#subscribers;
     let receivers = send(channels.get(channel), {
       kind: "channel",

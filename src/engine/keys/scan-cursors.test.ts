@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ScanCursors } from "./scan-cursors.ts";
+import { ScanCursorRegistry } from "./scan-cursors.ts";
 
-test("ScanCursors: a cursor is reusable, but only for its own scan", () => {
-  const cursors = new ScanCursors(1000);
+test("ScanCursorRegistry: a cursor is reusable, but only for its own scan", () => {
+  const cursors = new ScanCursorRegistry(1000);
   const cursor = cursors.add("rows", "place");
   assert.equal(cursors.find(cursor, "rows"), "place");
   assert.equal(cursors.find(cursor, "rows"), "place");
@@ -12,8 +12,8 @@ test("ScanCursors: a cursor is reusable, but only for its own scan", () => {
   assert.equal(cursors.find(0, "rows"), "");
 });
 
-test("ScanCursors: the oldest are forgotten first", () => {
-  const cursors = new ScanCursors(0);
+test("ScanCursorRegistry: the oldest are forgotten first", () => {
+  const cursors = new ScanCursorRegistry(0);
   const first = cursors.add("rows", "first");
   const second = cursors.add("rows", "second");
   for (let more = 0; more < 16_383; more++) cursors.add("rows", "more");

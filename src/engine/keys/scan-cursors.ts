@@ -15,7 +15,7 @@ interface ScanPosition {
   readonly from: Key;
 }
 
-export class ScanCursors {
+export class ScanCursorRegistry {
   readonly #positions = new Map<number, ScanPosition>();
   #last: number;
   #step = 1;
@@ -46,7 +46,7 @@ export class ScanCursors {
 
   /** Returns the cursor's position, or "" (the start) if the cursor is unknown. */
   find(cursor: number, of: Key): Key {
-    const place = this.#positions.get(cursor);
-    return place?.of === of ? place.from : "";
+    const position = this.#positions.get(cursor);
+    return position?.of === of ? position.from : "";
   }
 }

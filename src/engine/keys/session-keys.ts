@@ -4,17 +4,17 @@
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import { databaseId, databasePath } from "../../models/namespaces/databases.ts";
-import type { SharedKeyState } from "./shared-key-state.ts";
+import type { SharedKeyspaceServices } from "./shared-key-state.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
 export class SessionKeyContext implements KeyContext {
   /** The state shared by all sessions, which is notified of key changes. */
-  readonly watcher: SharedKeyState;
+  readonly watcher: SharedKeyspaceServices;
   #namespace: SessionNamespace;
   #space: Keyspace;
   #now = 0;
 
-  constructor(watcher: SharedKeyState, namespace: SessionNamespace) {
+  constructor(watcher: SharedKeyspaceServices, namespace: SessionNamespace) {
     this.watcher = watcher;
     this.#namespace = namespace;
     this.#space = watcher.spaceOf(namespace);

@@ -5,8 +5,8 @@ import { expireKey } from "../../models/keys/generic.ts";
 import { countKeys } from "../../models/keys/keys.ts";
 import { setString } from "../../models/keys/strings.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { SharedKeyState } from "./shared-key-state.ts";
-import { KeyspaceEvents } from "./keyspace-events.ts";
+import { SharedKeyspaceServices } from "./shared-key-state.ts";
+import { KeyspaceEventPublisher } from "./keyspace-events.ts";
 import { PubSub } from "./pubsub.ts";
 import { SessionKeyContext } from "./session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
@@ -15,9 +15,9 @@ const value = Buffer.from("v");
 
 async function fixture() {
   const { shard, clock, pass } = await keysFixture();
-  const events = new KeyspaceEvents(new PubSub());
+  const events = new KeyspaceEventPublisher(new PubSub());
   const warnings: string[] = [];
-  const service = new SharedKeyState({
+  const service = new SharedKeyspaceServices({
     shard,
     clock,
     events,
@@ -39,7 +39,7 @@ test("KeysService: keys expire in every namespace, including keys from before a 
   service.close();
   const random = new SeededRandom(2);
   const warn = (message: string): unknown => warnings.push(message);
-  const next = new SharedKeyState({ shard, clock, events, random, warn });
+  const next = new SharedKeyspaceServices({ shard, clock, events, random, warn });
   assert.equal(next.nextExpiry, clock.now() + 50);
   await pass(50);
   assert.equal(countKeys(shard.durable, space), 0);
@@ -60,7 +60,7 @@ test("SessionKeyContext: works in the namespace it was moved to", async () => {
   assert.equal(countKeys(shard.tip, keys.space), 0);
 });
 
-test("SharedKeyState: expired keys are not removed during a client pause", async () => {
+test("SharedKeyspaceServices: expired keys are not removed during a client pause", async () => {
   const { shard, clock, pass, events, service } = await fixture();
   const keys = new SessionKeyContext(service, globalNamespace);
   keys.move(globalNamespace, clock.now());

@@ -11,19 +11,19 @@ import { Keyspace } from "../../models/keys/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { KeyWaiters } from "./key-waiters.ts";
-import type { KeyspaceEventClass, KeyspaceEvents } from "./keyspace-events.ts";
-import { ScanCursors } from "./scan-cursors.ts";
+import { KeyWaiterRegistry } from "./key-waiters.ts";
+import type { KeyspaceEventClass, KeyspaceEventPublisher } from "./keyspace-events.ts";
+import { ScanCursorRegistry } from "./scan-cursors.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
 /** The maximum number of cached keyspaces. */
 const SPACES_MAX = 10_000;
 
-export interface SharedKeyStateOptions {
+export interface SharedKeyspaceServicesOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
-  readonly events: KeyspaceEvents;
+  readonly events: KeyspaceEventPublisher;
   readonly warn: (message: string) => void;
   /** See NamespacesService.current(). The default assumes that namespaces never move. */
   readonly current?: (namespace: SessionNamespace) => SessionNamespace | undefined;
@@ -34,17 +34,17 @@ interface KnownSpace {
   readonly namespace: SessionNamespace;
 }
 
-export class SharedKeyState implements KeyWatcher {
+export class SharedKeyspaceServices implements KeyWatcher {
   readonly random: Random;
-  readonly cursors: ScanCursors;
-  readonly waiters: KeyWaiters;
+  readonly cursors: ScanCursorRegistry;
+  readonly waiters: KeyWaiterRegistry;
   readonly reads: KeyHitCounters;
   readonly newId: () => Key;
   /** With several shards, returns a promise if the key's notifications must be delayed. */
   heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
-  readonly #events: KeyspaceEvents;
+  readonly #events: KeyspaceEventPublisher;
   readonly #runner: ExpiryRunner;
-  readonly #current: NonNullable<SharedKeyStateOptions["current"]>;
+  readonly #current: NonNullable<SharedKeyspaceServicesOptions["current"]>;
   readonly #spaces = new Map<number, KnownSpace>();
   /**
    * The ids of removed namespaces. They are cached because their keys still expire and cause
@@ -52,13 +52,13 @@ export class SharedKeyState implements KeyWatcher {
    */
   readonly #nameless = new Set<number>();
 
-  constructor(options: SharedKeyStateOptions) {
+  constructor(options: SharedKeyspaceServicesOptions) {
     const { shard, clock, random, events, warn, current = (same) => same } = options;
     this.#current = current;
     this.random = random;
     this.newId = createCollectionIdGenerator(clock, random);
-    this.cursors = new ScanCursors(clock.now());
-    this.waiters = new KeyWaiters(shard, clock);
+    this.cursors = new ScanCursorRegistry(clock.now());
+    this.waiters = new KeyWaiterRegistry(shard, clock);
     this.#events = events;
     this.reads = events.reads;
     this.#runner = new ExpiryRunner({

@@ -34,7 +34,7 @@ import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api
  * Returns the ordered-map operations bound to a running transaction and a namespace. Single-row
  * operations write as their last step, so only multi-row operations need a savepoint.
  */
-export function createZMapScope(tx: Transaction, space: ZMapKeyspace): ZMapScope {
+export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): ZMapScope {
   return {
     get: (key) => copyBytes(zget(tx, space, toBinaryKey(key))),
     set: (key, value) => zset(tx, space, { key: toBinaryKey(key), value: valueToBytes(value) }),

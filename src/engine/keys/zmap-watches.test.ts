@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, openTestShard, nextTick } from "../../../test/support/test-shard.ts";
-import { ZMapWatches } from "./zmap-watches.ts";
+import { ZMapWatchRegistry } from "./zmap-watches.ts";
 
-test("ZMapWatches end with the first change of the value, whoever makes it", async () => {
+test("ZMapWatchRegistry end with the first change of the value, whoever makes it", async () => {
   const { shard } = await openTestShard();
-  const watches = new ZMapWatches(shard);
+  const watches = new ZMapWatchRegistry(shard);
   const seen: string[] = [];
   for (const key of ["a", "a", "b", "c"]) {
     watches.watch(key).changed.then(
@@ -28,9 +28,9 @@ test("ZMapWatches end with the first change of the value, whoever makes it", asy
   assert.deepEqual(seen, ["a", "a", "b", "c closed"]);
 });
 
-test("ZMapWatches.watch() starts from the current durable value after other watches ended", async () => {
+test("ZMapWatchRegistry.watch() starts from the current durable value after other watches ended", async () => {
   const { shard } = await openTestShard();
-  const watches = new ZMapWatches(shard);
+  const watches = new ZMapWatchRegistry(shard);
   for (let round = 0; round < 5; round++) {
     const { changed } = watches.watch("a");
     await shard.execute((tx) => tx.put("a", bytes(String(round))));
@@ -40,10 +40,10 @@ test("ZMapWatches.watch() starts from the current durable value after other watc
   await shard.close();
 });
 
-test("ZMapWatches see ranges that are deleted", async () => {
+test("ZMapWatchRegistry see ranges that are deleted", async () => {
   const { shard } = await openTestShard();
   await shard.execute((tx) => tx.put("b", bytes("1")));
-  const watches = new ZMapWatches(shard);
+  const watches = new ZMapWatchRegistry(shard);
   const { changed } = watches.watch("b");
   await shard.execute((tx) => tx.deleteRange("a", "c"));
   await changed;
@@ -52,7 +52,7 @@ test("ZMapWatches see ranges that are deleted", async () => {
 
 test("ZMapWatch.cancel() is idempotent, and closing the shard ends the other watches", async () => {
   const { shard } = await openTestShard();
-  const watches = new ZMapWatches(shard);
+  const watches = new ZMapWatchRegistry(shard);
   const one = watches.watch("a");
   const other = watches.watch("a");
   one.cancel();

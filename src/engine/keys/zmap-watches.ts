@@ -30,7 +30,7 @@ export interface ZMapWatch {
   cancel(): void;
 }
 
-export class ZMapWatches {
+export class ZMapWatchRegistry {
   readonly #shard: Shard;
   readonly #watches = new Map<Key, Set<Watch>>();
   #count = 0;

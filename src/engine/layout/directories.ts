@@ -25,7 +25,7 @@ export async function listNonMetaShards(disk: Disk, dataDir: string): Promise<nu
  * Returns the shards, including the meta shard, whose `node` file shows that they are or were in a
  * cluster.
  */
-export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[]> {
+export async function listClusteredShards(disk: Disk, dataDir: string): Promise<number[]> {
   const found: number[] = [];
   for (const shard of [META_SHARD, ...(await listNonMetaShards(disk, dataDir))]) {
     if (await disk.exists(`${shardDirectory(dataDir, shard)}/node`)) found.push(shard);
@@ -36,5 +36,5 @@ export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[
 /** Returns true for a node of a sharded cluster, even if it stores only the meta shard. */
 export async function isShardedNode(disk: Disk, dataDir: string): Promise<boolean> {
   if (!(await disk.exists(`${dataDir}/shards`).catch(() => false))) return false;
-  return (await shardsOfNode(disk, dataDir)).length > 0;
+  return (await listClusteredShards(disk, dataDir)).length > 0;
 }

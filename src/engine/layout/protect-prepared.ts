@@ -9,7 +9,7 @@ import { documentsPrefix } from "../../models/documents/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "./rows.ts";
 
-export function protectPreparedTransactions(shard: Shard): void {
+export function blockDocumentWritesForRecovery(shard: Shard): void {
   if (rowsWithPrefix(shard.tip, preparedTransactionPrefix, 1).length === 0) return;
   const check = (row: Key): void => {
     if (!row.startsWith(documentsPrefix)) return;

@@ -33,15 +33,15 @@ export const shardIdentityKey: Key = `X${encodeKeyU8(0)}`;
 export const slotMapKey: Key = `X${encodeKeyU8(1)}`;
 export const preparedTransactionPrefix: Key = `X${encodeKeyU8(2)}`;
 export const commitDecisionPrefix: Key = `X${encodeKeyU8(3)}`;
-export const incomingKeyPrefix: Key = `X${encodeKeyU8(4)}`;
+export const partlyMigratedKeyPrefix: Key = `X${encodeKeyU8(4)}`;
 export const shardPlanKey: Key = `X${encodeKeyU8(5)}`;
 export const pointsSlotMapKey: Key = `X${encodeKeyU8(6)}`;
-export const leftoverPointsKey: Key = `X${encodeKeyU8(7)}`;
+export const pointCleanupSlotMapKey: Key = `X${encodeKeyU8(7)}`;
 export const seriesFeedBypassKey: Key = `X${encodeKeyU8(8)}`;
-export const nextPlacementKey: Key = `X${encodeKeyU8(9)}`;
-export const receivedMapsPrefix: Key = `X${encodeKeyU8(10)}`;
-export const logEndPrefix: Key = `X${encodeKeyU8(12)}`;
-export const completedMapVersionKey: Key = `X${encodeKeyU8(13)}`;
+export const pendingShardPlacementKey: Key = `X${encodeKeyU8(9)}`;
+export const zmapMigrationReceiptPrefix: Key = `X${encodeKeyU8(10)}`;
+export const shardLogEndKeyPrefix: Key = `X${encodeKeyU8(12)}`;
+export const completedSlotMapVersionKey: Key = `X${encodeKeyU8(13)}`;
 
 export const noBytes = new Uint8Array(0);
 
@@ -68,8 +68,8 @@ export function decodePlacement(row: Uint8Array | undefined): ShardPlacement {
  * Returns true if all keys, ordered maps and points have moved to the shards that this version of
  * the hash slot map assigns them to.
  */
-export function hasReachedMapVersion(view: ReadView, version: number): boolean {
-  const row = view.get(completedMapVersionKey);
+export function isSlotMigrationComplete(view: ReadView, version: number): boolean {
+  const row = view.get(completedSlotMapVersionKey);
   return (row === undefined ? 0 : decodeJsonRowValue<number>(row)) === version;
 }
 
@@ -84,7 +84,7 @@ export function rowsWithPrefix(view: ReadView, prefix: Key, limit = Infinity): R
  * Returns the number of shards that may hold keys, maps or points. `view` must be the meta shard's.
  */
 export function storedShardCount(view: ReadView): number {
-  const keys = [slotMapKey, nextPlacementKey, pointsSlotMapKey, leftoverPointsKey];
+  const keys = [slotMapKey, pendingShardPlacementKey, pointsSlotMapKey, pointCleanupSlotMapKey];
   return Math.max(...keys.map((key) => decodePlacement(view.get(key)).shards.length));
 }
 

@@ -80,4 +80,4 @@ export interface RemoteTransaction {
 /** The members that jobs/ adds on top of the engine's and the client's implementations. */
 export type JobApiMemberNames = "jobs" | "workflows" | "jobsIn" | "workflowsIn";
 
-export type CoreTransaction = Omit<RemoteTransaction, JobApiMemberNames>;
+export type AsyncTransactionWithoutJobs = Omit<RemoteTransaction, JobApiMemberNames>;

@@ -1,9 +1,9 @@
 /** The part of async transact() that the embedded database and the remote client share. */
 import { CronosError } from "../../base/errors.ts";
-import { checkShape, text } from "../common/shape.ts";
+import { checkShape, textShape } from "../common/shape.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
 import { createBucketApi } from "../documents/library/bucket.ts";
-import type { DocumentSource } from "../documents/library/document-source.ts";
+import type { BucketCallExecutor } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { withArgumentChecks } from "../operations/check-calls.ts";
@@ -12,7 +12,10 @@ import { remoteEventScopeSignatures } from "../operations/event-operations.ts";
 import { withSeriesWriteArgumentChecks } from "../operations/series-operations.ts";
 import type { LineWriteRequest } from "../series/results/write-service.ts";
 import { lineWriteRequestOf } from "../series/statements/series-api.ts";
-import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
+import type {
+  AsyncTransactionWithoutJobs,
+  RemoteTransactionEvents,
+} from "./async-transaction-api.ts";
 import type { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { ConnectionProvider, TransactOptions } from "./run-transaction.ts";
 import { runTransaction } from "./run-transaction.ts";
@@ -42,12 +45,12 @@ export interface UncheckedTransactionApi extends ItemLimit {
   events(namespace?: string): RemoteTransactionEvents;
   keys(namespace?: string): KeysApi;
   zmap(namespace?: string): Omit<ZMapApi, "watch">;
-  documents(namespace?: string): DocumentSource;
+  documents(namespace?: string): BucketCallExecutor;
   writeSeries(request: LineWriteRequest): Promise<void>;
 }
 
 export type AsyncTransact = <T>(
-  operation: (tx: CoreTransaction) => Promise<T>,
+  operation: (tx: AsyncTransactionWithoutJobs) => Promise<T>,
   options?: TransactOptions,
 ) => Promise<T>;
 
@@ -55,20 +58,20 @@ export type AsyncTransact = <T>(
 export type TransactionTracker = <T>(transact: () => Promise<T>) => Promise<T>;
 
 /**
- * Builds an async transact(). `openLane` is called once per transaction, and its result supplies
- * the connection for every attempt.
+ * Builds an async transact(). `openProvider` is called once per transaction, and its result
+ * supplies the connection for every attempt.
  */
 export function createAsyncTransact(
-  openLane: () => ConnectionProvider<CoreTransaction> & { close(): void },
+  openProvider: () => ConnectionProvider<AsyncTransactionWithoutJobs> & { close(): void },
   track: TransactionTracker = (transact) => transact(),
 ): AsyncTransact {
   const slots = new TransactionLimiter(TRANSACTIONS_MAX);
   const transact: AsyncTransact = async (operation, options = {}) => {
-    const lane = openLane();
+    const provider = openProvider();
     try {
-      return await runTransaction(lane, (tx) => slots.call(() => operation(tx)), options);
+      return await runTransaction(provider, (tx) => slots.call(() => operation(tx)), options);
     } finally {
-      lane.close();
+      provider.close();
     }
   };
   return (operation, options) => {
@@ -77,10 +80,10 @@ export function createAsyncTransact(
 }
 
 /** Builds the `tx` object, which validates arguments and registers every call in `calls`. */
-export function createCheckedTransaction(
+export function createArgumentCheckedTransaction(
   data: UncheckedTransactionApi,
   calls: TransactionCallTracker,
-): CoreTransaction {
+): AsyncTransactionWithoutJobs {
   const eventsIn = (namespace?: string): RemoteTransactionEvents => {
     return calls.watched(checkedEventChanges(data.events(namespace)), "events.");
   };
@@ -111,7 +114,7 @@ export function createCheckedTransaction(
       return calls.watched(checked, "bucket.") as Omit<BucketApi<T>, "watch">;
     },
     series: (database) => {
-      checkShape(text, database, "tx.series() database");
+      checkShape(textShape, database, "tx.series() database");
       const checked = withSeriesWriteArgumentChecks({
         write: async (input, options) => {
           const request = lineWriteRequestOf(database, input, options);

@@ -10,9 +10,9 @@ import {
   withCheckedResult,
   defineCallSignature,
 } from "../operations/check-calls.ts";
-import type { CoreTransaction } from "./async-transaction-api.ts";
+import type { AsyncTransactionWithoutJobs } from "./async-transaction-api.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
-import { closeTimeoutMs } from "./close-options.ts";
+import { parseCloseTimeoutMs } from "./close-options.ts";
 import {
   withKeysArgumentChecks,
   withNamespacesArgumentChecks,
@@ -25,10 +25,14 @@ import {
   libraryEventOperations,
 } from "../operations/event-operations.ts";
 import { withSeriesArgumentChecks } from "../operations/series-operations.ts";
-import { namespaceName, optional, text } from "../common/shape.ts";
+import { namespaceNameShape, optional, textShape } from "../common/shape.ts";
 import { withTransactionArgumentChecks } from "./checked-scope.ts";
-import type { CoreDatabase, CoreNamespace, CoreTransactionScope } from "./database-api.ts";
-import type { TransactVariants } from "./transact-dispatcher.ts";
+import type {
+  DatabaseWithoutJobs,
+  NamespaceWithoutJobs,
+  SyncTransactionWithoutJobs,
+} from "./database-api.ts";
+import type { SyncAndAsyncTransact } from "./transact-dispatcher.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
 const bucket = withCheckedResult(
@@ -36,7 +40,7 @@ const bucket = withCheckedResult(
   withBucketArgumentChecks,
 );
 
-const checkedNamespace = withArgumentChecks<CoreNamespace>("namespace()", {
+const checkedNamespace = withArgumentChecks<NamespaceWithoutJobs>("namespace()", {
   name: "data",
   events: libraryEventOperations,
   keys: keyOperations,
@@ -45,27 +49,27 @@ const checkedNamespace = withArgumentChecks<CoreNamespace>("namespace()", {
 });
 
 /** All members except transact(), which is implemented differently over the network. */
-export type DatabaseMembers = Omit<CoreDatabase, "transact">;
+export type DatabaseWithoutTransact = Omit<DatabaseWithoutJobs, "transact">;
 
-type Functions = Pick<DatabaseMembers, "namespace" | "bucket" | "zmap" | "series">;
+type Functions = Pick<DatabaseWithoutTransact, "namespace" | "bucket" | "zmap" | "series">;
 
 const checkedFunctions = withArgumentChecks<Functions>("db", {
-  namespace: withCheckedResult(defineCallSignature({ name: namespaceName }), checkedNamespace),
+  namespace: withCheckedResult(defineCallSignature({ name: namespaceNameShape }), checkedNamespace),
   bucket,
   zmap: withCheckedResult(
-    defineCallSignature({ namespace: optional(namespaceName) }),
+    defineCallSignature({ namespace: optional(namespaceNameShape) }),
     withZMapArgumentChecks,
   ),
-  series: withCheckedResult(defineCallSignature({ database: text }), withSeriesArgumentChecks),
+  series: withCheckedResult(defineCallSignature({ database: textShape }), withSeriesArgumentChecks),
 });
 
-export interface EmbeddedDatabase extends CoreDatabase, ItemLimit {
+export interface EmbeddedDatabase extends DatabaseWithoutJobs, ItemLimit {
   readonly transactAsync: AsyncTransact;
 }
 
-export function createCheckedTransact(
+export function createArgumentCheckedTransact(
   db: EmbeddedDatabase,
-): TransactVariants<CoreTransactionScope, CoreTransaction> {
+): SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs> {
   return {
     sync: (operation) =>
       db.transact((tx) => operation(withTransactionArgumentChecks(tx, db.commandItemsMax))),
@@ -73,15 +77,17 @@ export function createCheckedTransact(
   };
 }
 
-export function withDatabaseArgumentChecks(db: DatabaseMembers & ItemLimit): DatabaseMembers {
+export function withDatabaseArgumentChecks(
+  db: DatabaseWithoutTransact & ItemLimit,
+): DatabaseWithoutTransact {
   const eventsOf = memoized(withEventsArgumentChecks);
-  const keysOf = memoized((keys: DatabaseMembers["keys"]) =>
+  const keysOf = memoized((keys: DatabaseWithoutTransact["keys"]) =>
     withKeysArgumentChecks(keys, db.commandItemsMax),
   );
   const namespacesOf = memoized(withNamespacesArgumentChecks);
   const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db, db.commandItemsMax);
   const close = async (options?: unknown): Promise<void> => {
-    return db.close({ timeoutMs: closeTimeoutMs(options) });
+    return db.close({ timeoutMs: parseCloseTimeoutMs(options) });
   };
   return {
     clock: db.clock,

@@ -1,5 +1,5 @@
 /** Validates the arguments of the operations on a synchronous transaction's `tx` object. */
-import type { CoreTransactionScope } from "./database-api.ts";
+import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { KeysScope } from "../keys/keys-api.ts";
 import type { ZMapScope } from "../keys/zmap-api.ts";
@@ -15,12 +15,12 @@ import {
 import { keyOperations, orderedMapScopeOperations } from "../operations/key-operations.ts";
 import { eventScopeSignatures } from "../operations/event-operations.ts";
 import { withSeriesScopeArgumentChecks } from "../operations/series-operations.ts";
-import { namespaceName, optional, text } from "../common/shape.ts";
+import { namespaceNameShape, optional, textShape } from "../common/shape.ts";
 
-const inNamespace = defineCallSignature({ namespace: namespaceName });
-const inSomeNamespace = defineCallSignature({ namespace: optional(namespaceName) });
+const inNamespace = defineCallSignature({ namespace: namespaceNameShape });
+const inSomeNamespace = defineCallSignature({ namespace: optional(namespaceNameShape) });
 
-export const withTransactionArgumentChecks = withArgumentChecks<CoreTransactionScope>(
+export const withTransactionArgumentChecks = withArgumentChecks<SyncTransactionWithoutJobs>(
   "tx",
   {
     now: "data",
@@ -38,11 +38,11 @@ export const withTransactionArgumentChecks = withArgumentChecks<CoreTransactionS
       withArgumentChecks<ZMapScope>("tx.zmap()", orderedMapScopeOperations, "values"),
     ),
     bucket: withCheckedResult(
-      defineCallSignature({ name: bucketNameShape, namespace: optional(namespaceName) }),
+      defineCallSignature({ name: bucketNameShape, namespace: optional(namespaceNameShape) }),
       withBucketScopeArgumentChecks,
     ),
     series: withCheckedResult(
-      defineCallSignature({ database: text }),
+      defineCallSignature({ database: textShape }),
       withSeriesScopeArgumentChecks,
     ),
   },

@@ -103,16 +103,19 @@ export interface Database {
   close(): Promise<void>;
 }
 
-export type CoreTransactionScope = Omit<TransactionScope, JobApiMemberNames>;
-export type CoreNamespace = Omit<Namespace, JobApiMemberNames>;
+export type SyncTransactionWithoutJobs = Omit<TransactionScope, JobApiMemberNames>;
+export type NamespaceWithoutJobs = Omit<Namespace, JobApiMemberNames>;
 
 /**
  * The part of Database that the engine implements. It has no jobs and only synchronous
  * transactions.
  */
-export interface CoreDatabase extends Omit<Database, JobApiMemberNames | "namespace" | "transact"> {
-  namespace(name: string): CoreNamespace;
-  transact<T>(operation: (tx: CoreTransactionScope) => T): Promise<T>;
+export interface DatabaseWithoutJobs extends Omit<
+  Database,
+  JobApiMemberNames | "namespace" | "transact"
+> {
+  namespace(name: string): NamespaceWithoutJobs;
+  transact<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T>;
 }
 
 /** Options of db.close(). */

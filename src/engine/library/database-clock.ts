@@ -8,7 +8,7 @@ import { forwardMissingMembers } from "../common/forward-members.ts";
 import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./database-api.ts";
 
 /** How long advance() waits by default for a running handler, in real time. */
-const patienceMsDefault = 1000;
+const ADVANCE_TIMEOUT_MS_DEFAULT = 1000;
 
 /** The `db.clock` of a database that uses the system clock. */
 export class SystemDatabaseClock implements DatabaseClock {
@@ -54,16 +54,16 @@ function checkAfter(ms: number, fire: () => void): void {
 }
 
 /** Replaces a simulated `database.clock` with its public wrapper, which validates arguments. */
-export function withPublicClock<Db extends Pick<Database, "clock">>(database: Db): Db {
+export function withClockArgumentChecks<Db extends Pick<Database, "clock">>(database: Db): Db {
   const { clock } = database;
   if (!(clock instanceof SimulatedClock)) return database;
   return Object.assign(database, {
-    clock: forwardMissingMembers(clock, new PublicSimulatedClock(clock)),
+    clock: forwardMissingMembers(clock, new ArgumentCheckedSimulatedClock(clock)),
   });
 }
 
 /** The public wrapper of a simulated clock, which moves only on request. */
-class PublicSimulatedClock implements MovableClock {
+class ArgumentCheckedSimulatedClock implements MovableClock {
   readonly #clock: SimulatedClock;
 
   constructor(clock: SimulatedClock) {
@@ -86,7 +86,7 @@ class PublicSimulatedClock implements MovableClock {
 
   async advance(ms: number, options: AdvanceOptions = {}): Promise<void> {
     checkDelay("Clock advance ms", ms);
-    const { patienceMs = patienceMsDefault } = options;
+    const { patienceMs = ADVANCE_TIMEOUT_MS_DEFAULT } = options;
     checkDelay("Clock patienceMs", patienceMs);
     await this.#clock.advanceInHandler(ms, { patienceMs });
   }

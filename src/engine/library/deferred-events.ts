@@ -10,7 +10,7 @@ import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
 import type { DeliveryRef } from "../events/events-scope-api.ts";
 import { ackOutcome, nackOutcome } from "../events/nack-options.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
-import type { EventChange } from "./event-change.ts";
+import type { DeferredEventOperation } from "./event-change.ts";
 
 /** The approximate storage overhead of an event, excluding its payload. */
 const EVENT_ROWS_BYTES = 512;
@@ -19,13 +19,13 @@ export interface DeferredEventsDependencies {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** Queues a change for commit. `heldBytes` estimates how much it will write. */
-  atCommit(change: EventChange, heldBytes: number): void;
+  atCommit(change: DeferredEventOperation, heldBytes: number): void;
 }
 
 export function createDeferredEventsApi(
   parts: DeferredEventsDependencies,
 ): RemoteTransactionEvents {
-  const defer = async (change: EventChange, bytes = 0): Promise<void> => {
+  const defer = async (change: DeferredEventOperation, bytes = 0): Promise<void> => {
     parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
   };
   const settle = (delivery: DeliveryRef, outcome: DeliveryOutcome): Promise<void> => {

@@ -5,14 +5,17 @@ import type { EventsScope } from "../events/events-scope-api.ts";
 import type { BatchInput } from "../events/results-api.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 
-export type EventChange =
+export type DeferredEventOperation =
   | { readonly kind: "publish"; readonly event: AnyEventInput; readonly options: PublishOptions }
   | { readonly kind: "batch"; readonly batch: BatchInput }
   | { readonly kind: "cancel"; readonly selector: EventSelector }
   | { readonly kind: "reschedule"; readonly selector: EventSelector; readonly at: number }
   | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: DeliveryOutcome };
 
-export function applyEventChange(events: EventsScope, change: EventChange): unknown {
+export function applyDeferredEventOperation(
+  events: EventsScope,
+  change: DeferredEventOperation,
+): unknown {
   switch (change.kind) {
     case "publish":
       return events.publish(change.event, change.options);

@@ -12,17 +12,17 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { Documents } from "../documents/documents.ts";
+import type { DocumentService } from "../documents/documents.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { AnyEventInput } from "../events/events-api.ts";
-import type { DocumentSource } from "../documents/library/document-source.ts";
+import type { BucketCallExecutor } from "../documents/library/document-source.ts";
 import { BucketCallGuard } from "../documents/library/bucket-call-guard.ts";
-import { LocalDocuments } from "../documents/library/local-documents.ts";
+import { LocalBucketCallExecutor } from "../documents/library/local-documents.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { createDeferredEventsApi } from "./deferred-events.ts";
-import { applyEventChange } from "./event-change.ts";
-import type { EventChange } from "./event-change.ts";
+import { applyDeferredEventOperation } from "./event-change.ts";
+import type { DeferredEventOperation } from "./event-change.ts";
 import { writeSeriesAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
 import { createNamespaceKeysApi } from "./namespace-keys.ts";
@@ -41,7 +41,7 @@ export interface CrossShardSession {
   /** Must be called before the transaction uses local data other than keys and ordered maps. */
   useOwn(): void;
   /** Queues a change to be applied at commit on the topic's shard. It is absent on a follower. */
-  readonly changeEvents?: (namespaceId: number, change: EventChange) => void;
+  readonly changeEvents?: (namespaceId: number, change: DeferredEventOperation) => void;
   close(): void;
 }
 
@@ -50,7 +50,7 @@ export interface LibrarySessionDependencies {
   readonly spread?: CrossShardSession | undefined;
   readonly keys: Omit<NamespaceKeysOptions, "shard">;
   readonly zmap: NamespaceZMapOptions;
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   readonly series: SeriesWriteService;
   /** Returns the event operations bound to a running transaction. */
   readonly eventsIn: (tx: Transaction, namespaceId: number) => EventsScope;
@@ -135,11 +135,11 @@ export class LibrarySession {
   }
 
   /** Returns a namespace's documents, bound to the currently open transaction. */
-  documentsIn(name: string): DocumentSource {
+  documentsIn(name: string): BucketCallExecutor {
     const { context } = this.#sessionIn(name);
     const { documents } = this.#parts;
     const use = new BucketCallGuard();
-    return new LocalDocuments({ documents, context, use, writes: isWritingCall });
+    return new LocalBucketCallExecutor({ documents, context, use, writes: isWritingCall });
   }
 
   /** Returns a namespace's event operations. Each call must resolve before the commit. */
@@ -151,7 +151,8 @@ export class LibrarySession {
         const session = this.#sessionIn(name);
         const { id } = session.namespace;
         session.writeAtCommit((tx) => {
-          if (spread?.changeEvents === undefined) applyEventChange(eventsIn(tx, id), change);
+          if (spread?.changeEvents === undefined)
+            applyDeferredEventOperation(eventsIn(tx, id), change);
         }, heldBytes);
         spread?.changeEvents?.(id, change);
       },

@@ -6,13 +6,16 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import type { DocumentSource } from "../documents/library/document-source.ts";
+import type { BucketCallExecutor } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { keyOperations, orderedMapOperations } from "../operations/key-operations.ts";
 import { implementOperations, methodInvoker } from "../operations/operation.ts";
 import type { OperationRunner } from "../operations/operation.ts";
-import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
+import type {
+  AsyncTransactionWithoutJobs,
+  RemoteTransactionEvents,
+} from "./async-transaction-api.ts";
 import type {
   AsyncTransact,
   TransactionTracker,
@@ -20,7 +23,7 @@ import type {
 } from "./async-transaction.ts";
 import {
   createAsyncTransact,
-  createCheckedTransaction,
+  createArgumentCheckedTransaction,
   transactionEndedError,
 } from "./async-transaction.ts";
 import { TransactionCallTracker } from "./transaction-call-tracker.ts";
@@ -34,44 +37,44 @@ interface Target {
   readonly enqueue: <T>(name: string, call: () => T | Promise<T>) => Promise<T>;
 }
 
-export interface LocalDatabase extends ItemLimit {
+export interface LibrarySessionFactory extends ItemLimit {
   converse(): LibrarySession;
 }
 
 export function createLocalTransact(
-  db: LocalDatabase,
+  db: LibrarySessionFactory,
   clock: Clock,
   track: TransactionTracker,
 ): AsyncTransact {
-  const openLane = () => {
-    const conversation = db.converse();
-    const connection = new LocalConnection(conversation, clock, db);
-    return { connected: async () => connection, close: () => conversation.close() };
+  const openProvider = () => {
+    const session = db.converse();
+    const connection = new LocalConnection(session, clock, db);
+    return { connected: async () => connection, close: () => session.close() };
   };
-  return createAsyncTransact(openLane, track);
+  return createAsyncTransact(openProvider, track);
 }
 
-class LocalConnection implements TransactionConnection<CoreTransaction> {
+class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJobs> {
   readonly isLost = false;
-  readonly #conversation: LibrarySession;
+  readonly #session: LibrarySession;
   readonly #clock: Clock;
   readonly #limit: ItemLimit;
   #lastCall: Promise<unknown> = Promise.resolve();
 
-  constructor(conversation: LibrarySession, clock: Clock, limit: ItemLimit) {
-    this.#conversation = conversation;
+  constructor(session: LibrarySession, clock: Clock, limit: ItemLimit) {
+    this.#session = session;
     this.#clock = clock;
     this.#limit = limit;
   }
 
-  lend(): TransactionAttempt<CoreTransaction> {
+  lend(): TransactionAttempt<AsyncTransactionWithoutJobs> {
     const calls = new TransactionCallTracker();
     let isOver = false;
     const enqueue: Target["enqueue"] = (name, call) => {
       return isOver ? Promise.reject(transactionEndedError(name)) : this.#enqueue(call);
     };
     const target = (namespace: string = globalNamespace.name): Target => {
-      return { conversation: this.#conversation, namespace, enqueue };
+      return { conversation: this.#session, namespace, enqueue };
     };
     const data: UncheckedTransactionApi = {
       now: this.#clock.now(),
@@ -81,29 +84,29 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
       zmap: (namespace) => queuedMap(target(namespace)),
       documents: (namespace) => queuedDocuments(target(namespace)),
       writeSeries: (request) => {
-        return enqueue("series.write", () => this.#conversation.writeSeries(request));
+        return enqueue("series.write", () => this.#session.writeSeries(request));
       },
     };
     return {
-      lent: createCheckedTransaction(data, calls),
+      lent: createArgumentCheckedTransaction(data, calls),
       allDone: () => calls.allDone(),
       end: () => void (isOver = true),
     };
   }
 
   begin(isExclusive: boolean): Promise<void> {
-    return this.#conversation.begin(isExclusive);
+    return this.#session.begin(isExclusive);
   }
 
   /**
    * Commits without storing a token for outcome lookups, since an in-process reply cannot be lost.
    */
   commit(): Promise<void> {
-    return this.#enqueue(() => this.#conversation.commit());
+    return this.#enqueue(() => this.#session.commit());
   }
 
   async rollback(): Promise<boolean> {
-    await this.#enqueue(() => this.#conversation.rollback());
+    await this.#enqueue(() => this.#session.rollback());
     return true;
   }
 
@@ -130,8 +133,8 @@ const queuedMap = implementOperations<ZMapApi, Target>(orderedMapOperations, (na
   queued("zmap", name),
 );
 
-function queuedDocuments(target: Target): DocumentSource {
-  const source = (): DocumentSource => target.conversation.documentsIn(target.namespace);
+function queuedDocuments(target: Target): BucketCallExecutor {
+  const source = (): BucketCallExecutor => target.conversation.documentsIn(target.namespace);
   return {
     call: (call) => target.enqueue(`bucket.${call.operation}`, () => source().call(call)),
     read: (call) => queuedItems(target, `bucket.${call.operation}`, () => source().read(call)),

@@ -11,11 +11,15 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { abortableWait, withBlockingRetry } from "../keys/key-waits.ts";
-import type { KeyWaitProvider, BlockingCallTarget } from "../keys/key-waits.ts";
+import type { KeyWaitProvider, BlockingCallContext } from "../keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
-import { createKeysScope, readKeyScanPage, keyScanStartPosition } from "../keys/keys-scope.ts";
+import {
+  createTransactionKeysApi,
+  readKeyScanPage,
+  keyScanStartPosition,
+} from "../keys/keys-scope.ts";
 import type { ScanPage } from "../keys/keys-scope.ts";
-import type { SharedKeyState } from "../keys/shared-key-state.ts";
+import type { SharedKeyspaceServices } from "../keys/shared-key-state.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { keyOperations } from "../operations/key-operations.ts";
 import { implementOperations, methodInvoker } from "../operations/operation.ts";
@@ -23,11 +27,11 @@ import { implementOperations, methodInvoker } from "../operations/operation.ts";
 export interface NamespaceKeysOptions {
   readonly shard: Pick<Shard, "execute">;
   readonly clock: Clock;
-  readonly keys: SharedKeyState;
+  readonly keys: SharedKeyspaceServices;
   readonly namespaces: NamespacesService;
 }
 
-type Target = NamespaceKeysOptions & BlockingCallTarget;
+type Target = NamespaceKeysOptions & BlockingCallContext;
 
 export const createNamespaceKeysApi = implementOperations<KeysApi, Target>(
   keyOperations,
@@ -35,7 +39,7 @@ export const createNamespaceKeysApi = implementOperations<KeysApi, Target>(
     if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
     const call = methodInvoker(name);
     return withBlockingRetry(name, (target: Target, args) => {
-      return execute(target, (tx, keys) => call(createKeysScope(tx, keys), args));
+      return execute(target, (tx, keys) => call(createTransactionKeysApi(tx, keys), args));
     });
   },
 );

@@ -6,15 +6,15 @@ import type { Shard } from "../../shard/shard.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import { toBinaryKey, createZMapScope } from "../keys/zmap-scope.ts";
-import type { ZMapWatches } from "../keys/zmap-watches.ts";
+import { toBinaryKey, createTransactionZMapApi } from "../keys/zmap-scope.ts";
+import type { ZMapWatchRegistry } from "../keys/zmap-watches.ts";
 import { orderedMapOperations } from "../operations/key-operations.ts";
 import { implementOperations, methodInvoker } from "../operations/operation.ts";
 
 export interface NamespaceZMapOptions {
   readonly shard: Pick<Shard, "execute" | "tip" | "tipDurable">;
   readonly namespaces: NamespacesService;
-  readonly watches: ZMapWatches;
+  readonly watches: ZMapWatchRegistry;
 }
 
 type WatchArguments = Parameters<ZMapApi["watch"]>;
@@ -30,7 +30,10 @@ export const createNamespaceZMapApi = implementOperations<ZMapApi, Target>(
     const call = methodInvoker(name);
     return ({ shard, namespaces, namespace }, args) => {
       return shard.execute((tx) => {
-        return call(createZMapScope(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)), args);
+        return call(
+          createTransactionZMapApi(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)),
+          args,
+        );
       });
     };
   },

@@ -98,7 +98,7 @@ export interface ConnectionProvider<Tx> {
 type Try<Result> = { readonly result: Result } | { readonly failure: unknown };
 
 export async function runTransaction<Tx, Result>(
-  lane: ConnectionProvider<Tx>,
+  provider: ConnectionProvider<Tx>,
   run: (tx: Tx) => Promise<Result>,
   { tries = TRIES_DEFAULT, exclusive = false, retryMs = RETRY_MS_DEFAULT }: TransactOptions,
 ): Promise<Result> {
@@ -109,33 +109,33 @@ export async function runTransaction<Tx, Result>(
     throw new CronosError("INVALID_ARGUMENT", `Option retryMs must be 0 or more: ${retryMs}`);
   }
   for (let count = 1; ; count++) {
-    const done = await tryOnce(await beginOn(lane, exclusive, retryMs), run);
+    const done = await tryOnce(await beginOn(provider, exclusive, retryMs), run);
     if ("result" in done) return done.result;
     if (count === tries) throw exhaustedTriesError(tries, done.failure);
-    await pause(lane, count);
+    await pause(provider, count);
   }
 
   async function tryOnce(
     connection: TransactionConnection<Tx>,
     call: (tx: Tx) => Promise<Result>,
   ): Promise<Try<Result>> {
-    const loan = connection.lend();
+    const transactionAttempt = connection.lend();
     let result: Result;
     try {
-      result = await call(loan.lent);
-      await loan.allDone();
+      result = await call(transactionAttempt.lent);
+      await transactionAttempt.allDone();
     } catch (error) {
-      loan.end();
+      transactionAttempt.end();
       // Use the rollback to detect a lost connection, because a client library may reject calls
       // before it reports the loss.
       const wasLost = !(await connection.rollback());
       if (wasLost || isNotCommitted(error) || isNotLeaderReply(error)) return { failure: error };
       throw error;
     }
-    loan.end();
-    const failure = await commit(lane, connection, retryMs);
+    transactionAttempt.end();
+    const failure = await commit(provider, connection, retryMs);
     if (failure !== undefined) return { failure };
-    loan.onCommitted?.();
+    transactionAttempt.onCommitted?.();
     return { result };
   }
 }
@@ -145,17 +145,17 @@ export async function runTransaction<Tx, Result>(
  * overloaded, since it may be restarting.
  */
 async function beginOn<Tx>(
-  lane: ConnectionProvider<Tx>,
+  provider: ConnectionProvider<Tx>,
   isExclusive: boolean,
   retryMs: number,
 ): Promise<TransactionConnection<Tx>> {
-  const { clock = realClock } = lane;
+  const { clock = realClock } = provider;
   const start = clock.monotonic();
   for (let count = 1; ; count++) {
     let connection: TransactionConnection<Tx> | undefined;
     try {
       // An open connection is reused, because the server gives it priority after a conflict.
-      connection = await lane.connected();
+      connection = await provider.connected();
       await connection.begin(isExclusive);
       return connection;
     } catch (error) {
@@ -166,7 +166,7 @@ async function beginOn<Tx>(
       const isLate = clock.monotonic() - start >= retryMs;
       if (!isPassing || isLate || isFinal(error)) throw error;
     }
-    await pause(lane, count);
+    await pause(provider, count);
   }
 }
 
@@ -188,7 +188,7 @@ function exhaustedTriesError(tries: number, failure: unknown): unknown {
  * Commits the transaction. Resolves to undefined on success, or to the error if it can be retried.
  */
 async function commit<Tx>(
-  lane: ConnectionProvider<Tx>,
+  provider: ConnectionProvider<Tx>,
   connection: TransactionConnection<Tx>,
   retryMs: number,
 ): Promise<unknown> {
@@ -198,7 +198,7 @@ async function commit<Tx>(
     return undefined;
   } catch (error) {
     if (isNotCommitted(error)) return error;
-    if (connection.isLost) return outcomeOf(token, lane, retryMs);
+    if (connection.isLost) return outcomeOf(token, provider, retryMs);
     throw error;
   }
 }
@@ -206,16 +206,16 @@ async function commit<Tx>(
 /** Polls for the outcome of a commit whose reply was lost. */
 async function outcomeOf<Tx>(
   token: string,
-  lane: ConnectionProvider<Tx>,
+  provider: ConnectionProvider<Tx>,
   retryMs: number,
 ): Promise<unknown> {
-  const { clock = realClock } = lane;
+  const { clock = realClock } = provider;
   const end = clock.monotonic() + Math.max(retryMs, QUERY_MS_MIN);
   let cause: unknown;
   for (let count = 1; clock.monotonic() < end; count++) {
-    await pause(lane, count);
+    await pause(provider, count);
     try {
-      await (await lane.connected()).commit(token);
+      await (await provider.connected()).commit(token);
       return undefined;
     } catch (error) {
       if (isNotCommitted(error)) return error;

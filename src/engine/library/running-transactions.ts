@@ -7,14 +7,14 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
 import { createLocalTransact } from "./local-transaction.ts";
-import type { LocalDatabase } from "./local-transaction.ts";
+import type { LibrarySessionFactory } from "./local-transaction.ts";
 
-export class RunningTransactions {
+export class AsyncTransactionRunner {
   readonly #running = new Set<Promise<unknown>>();
   readonly #clock: Clock;
   readonly run: AsyncTransact;
 
-  constructor(clock: Clock, db: LocalDatabase) {
+  constructor(clock: Clock, db: LibrarySessionFactory) {
     this.#clock = clock;
     this.run = createLocalTransact(db, clock, (transact) => this.#track(transact));
   }

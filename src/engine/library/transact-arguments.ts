@@ -5,37 +5,40 @@ import { keyOperations, orderedMapOperations } from "../operations/key-operation
 import {
   checkShape,
   objectWithFields,
-  flag,
+  booleanOrNullShape,
   functionShape,
   listOf,
-  namespaceName,
-  number,
+  namespaceNameShape,
+  numberShape,
   optional,
-  text,
+  textShape,
 } from "../common/shape.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { RedisTransactOptions, TransactOptions } from "./run-transaction.ts";
 
 const transactRows = {
-  tries: optional(number),
-  exclusive: optional(flag),
-  retryMs: optional(number),
+  tries: optional(numberShape),
+  exclusive: optional(booleanOrNullShape),
+  retryMs: optional(numberShape),
 };
-const transactOptions = optional(objectWithFields<TransactOptions>(transactRows));
-const redisTransactOptions = optional(
-  objectWithFields<RedisTransactOptions>({ ...transactRows, addresses: optional(listOf(text)) }),
+const transactOptionsShape = optional(objectWithFields<TransactOptions>(transactRows));
+const redisTransactOptionsShape = optional(
+  objectWithFields<RedisTransactOptions>({
+    ...transactRows,
+    addresses: optional(listOf(textShape)),
+  }),
 );
 
 export function checkTransactArguments(operation: unknown, options: unknown): void {
   checkShape(functionShape, operation, "transact() operation");
-  checkShape(transactOptions, options, "transact() options");
+  checkShape(transactOptionsShape, options, "transact() options");
 }
 
 /** Like checkTransactArguments(), but also accepts the options for a Redis client. */
 export function checkRedisTransactArguments(operation: unknown, options: unknown): void {
   checkShape(functionShape, operation, "transact() operation");
-  checkShape(redisTransactOptions, options, "transact() options");
+  checkShape(redisTransactOptionsShape, options, "transact() options");
 }
 
 const { watch: _, ...scopeRows } = orderedMapOperations;
@@ -52,5 +55,5 @@ export function checkBucketName(name: unknown): void {
 }
 
 export function checkNamespace(namespace: unknown, call: string): void {
-  checkShape(namespaceName, namespace, `tx.${call}() namespace`);
+  checkShape(namespaceNameShape, namespace, `tx.${call}() namespace`);
 }

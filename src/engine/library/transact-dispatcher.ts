@@ -6,7 +6,7 @@ import type { TransactOptions } from "./run-transaction.ts";
 import { checkTransactArguments } from "./transact-arguments.ts";
 import { isThenable } from "./transact.ts";
 
-export interface TransactVariants<Scope = TransactionScope, Tx = RemoteTransaction> {
+export interface SyncAndAsyncTransact<Scope = TransactionScope, Tx = RemoteTransaction> {
   /** Runs a synchronous transaction. A remote database does not provide it. */
   readonly sync?: (<T>(operation: (tx: Scope) => T) => Promise<T>) | undefined;
   readonly async: <T>(operation: (tx: Tx) => Promise<T>, options?: TransactOptions) => Promise<T>;
@@ -14,7 +14,7 @@ export interface TransactVariants<Scope = TransactionScope, Tx = RemoteTransacti
 
 type AnyOperation = (tx: TransactionScope | RemoteTransaction) => unknown;
 
-export function createTransactDispatcher(forms: TransactVariants): Database["transact"] {
+export function createTransactDispatcher(forms: SyncAndAsyncTransact): Database["transact"] {
   // This is deliberately not async: a nested call must throw rather than return an unawaited
   // promise.
   const transact = (operation: AnyOperation, options?: TransactOptions): Promise<unknown> => {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
-import type { CoreTransactionScope } from "./database-api.ts";
+import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import type { Engine } from "../engine.ts";
 
 async function start(t: TestContext, recordBytesMax?: number): Promise<Engine> {
@@ -46,7 +46,7 @@ test("transact(): a caught error does not abort the transaction", async (t) => {
 test("transact(): an operation that is too large leaves no partial writes", async (t) => {
   const db = await start(t, 16_000);
   const fields = Object.fromEntries(Array.from("abcdef", (name) => [name, "x".repeat(1000)]));
-  const attempts: readonly ((tx: CoreTransactionScope) => unknown)[] = [
+  const attempts: readonly ((tx: SyncTransactionWithoutJobs) => unknown)[] = [
     (tx) => tx.keys().hash.set("new", fields),
     (tx) => tx.keys().set("hash", "x".repeat(4000)),
     (tx) => tx.events.publish({ ...event, id: "big", payload: "x".repeat(4000) }),
@@ -70,12 +70,12 @@ test("transact(): an operation that is too large leaves no partial writes", asyn
 test("transact() rejects functions that return promises, and reports their own error", async (t) => {
   const db = await start(t);
   const synchronous = /must be synchronous: it returned a promise. Use await before or after/;
-  const late = async (tx: CoreTransactionScope): Promise<void> => {
+  const late = async (tx: SyncTransactionWithoutJobs): Promise<void> => {
     tx.keys().set("k", "1");
     await Promise.resolve();
     tx.keys().set("k", "2");
   };
-  const thenable = (tx: CoreTransactionScope): PromiseLike<number> => {
+  const thenable = (tx: SyncTransactionWithoutJobs): PromiseLike<number> => {
     tx.keys().set("k", "1");
     const inner = new Promise<number>(() => {});
     // oxlint-disable-next-line unicorn/no-thenable -- as the promises of other libraries are
@@ -119,7 +119,7 @@ test("transact() fails when its function calls the database, also if that is cau
     () => zmap.set("k", "1"),
   ];
   for (const call of calls) {
-    const careless = (tx: CoreTransactionScope): void => {
+    const careless = (tx: SyncTransactionWithoutJobs): void => {
       tx.keys().set("k", "1");
       try {
         call();
@@ -128,7 +128,7 @@ test("transact() fails when its function calls the database, also if that is cau
     const refused = /must not call the database: use what/;
     await assert.rejects(db.transact(careless), refused, String(call));
     const throwing = (): void => {
-      careless({ keys: () => ({ set: () => {} }) } as unknown as CoreTransactionScope);
+      careless({ keys: () => ({ set: () => {} }) } as unknown as SyncTransactionWithoutJobs);
       throw mine;
     };
     await assert.rejects(db.transact(throwing), mine);
@@ -139,7 +139,7 @@ test("transact() fails when its function calls the database, also if that is cau
 
 test("transact(): a `tx` cannot be used in a later transaction", async (t) => {
   const db = await start(t);
-  let kept: ReturnType<CoreTransactionScope["keys"]> | undefined;
+  let kept: ReturnType<SyncTransactionWithoutJobs["keys"]> | undefined;
   await db.transact((tx) => void (kept = tx.keys()));
   const isOver = hasCode("CLOSED");
   assert.throws(() => kept?.set("a", "1"), isOver);

@@ -9,20 +9,20 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { CoreTransactionScope } from "./database-api.ts";
+import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import { RevocableTransaction } from "../keys/revocable-transaction.ts";
 
 export interface SyncTransactionRunnerOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   /** Builds the `tx` object that the function receives. */
-  readonly scopeOf: (tx: Transaction) => CoreTransactionScope;
+  readonly scopeOf: (tx: Transaction) => SyncTransactionWithoutJobs;
 }
 
 export class SyncTransactionRunner {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #scopeOf: (tx: Transaction) => CoreTransactionScope;
+  readonly #scopeOf: (tx: Transaction) => SyncTransactionWithoutJobs;
   #isRunning = false;
 
   constructor({ shard, clock, scopeOf }: SyncTransactionRunnerOptions) {
@@ -37,7 +37,7 @@ export class SyncTransactionRunner {
   }
 
   /** See Database.transact(). */
-  async run<T>(operation: (tx: CoreTransactionScope) => T): Promise<T> {
+  async run<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
     let rejection: Promise<Rejection | undefined> | undefined;
     try {
       return await this.#shard.execute((tx) => {
@@ -71,14 +71,14 @@ export class SyncTransactionRunner {
     return Promise.race([rejection, later]);
   }
 
-  #call<T>(operation: (tx: CoreTransactionScope) => T, tx: Transaction): T {
-    const lent = new RevocableTransaction(tx);
+  #call<T>(operation: (tx: SyncTransactionWithoutJobs) => T, tx: Transaction): T {
+    const revocable = new RevocableTransaction(tx);
     this.#isRunning = true;
     try {
-      return operation(this.#scopeOf(lent));
+      return operation(this.#scopeOf(revocable));
     } finally {
       this.#isRunning = false;
-      lent.end();
+      revocable.end();
     }
   }
 }

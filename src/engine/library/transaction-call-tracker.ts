@@ -10,7 +10,7 @@ import { CronosError } from "../../base/errors.ts";
 import { afterPromises } from "../../ports/machine-time.ts";
 
 /** The promise of one call, which records whether it has been awaited. */
-class Operation<T> extends Promise<T> {
+class AwaitTrackingPromise<T> extends Promise<T> {
   isAwaited = false;
   /** Whether the caller has attached an error handler with catch(). */
   isCaught = false;
@@ -21,8 +21,10 @@ class Operation<T> extends Promise<T> {
     return Promise;
   }
 
-  static of<T>(name: string, outcome: Promise<T>): Operation<T> {
-    const operation = new Operation<T>((resolve, reject) => outcome.then(resolve, reject));
+  static of<T>(name: string, outcome: Promise<T>): AwaitTrackingPromise<T> {
+    const operation = new AwaitTrackingPromise<T>((resolve, reject) =>
+      outcome.then(resolve, reject),
+    );
     operation.#name = name;
     return operation;
   }
@@ -70,7 +72,7 @@ function namesOf(api: object): string[] {
 }
 
 export class TransactionCallTracker {
-  readonly #open = new Set<Operation<unknown>>();
+  readonly #open = new Set<AwaitTrackingPromise<unknown>>();
   /** The error of the first operation that failed without being awaited. */
   #failure: { readonly reason: unknown } | undefined;
   #hasReturned = false;
@@ -82,7 +84,7 @@ export class TransactionCallTracker {
 
   /** Tracks a call and returns an equivalent promise that never causes an unhandled rejection. */
   watch<T>(name: string, outcome: Promise<T>): Promise<T> {
-    const operation = Operation.of(name, outcome);
+    const operation = AwaitTrackingPromise.of(name, outcome);
     this.#open.add(operation);
     void operation.settled().then((end) => {
       this.#open.delete(operation);
@@ -118,7 +120,7 @@ export class TransactionCallTracker {
     return Object.fromEntries(entries) as Api;
   }
 
-  #onFailure({ isAwaited, isCaught }: Operation<unknown>, reason: unknown): void {
+  #onFailure({ isAwaited, isCaught }: AwaitTrackingPromise<unknown>, reason: unknown): void {
     if (isCaught) return;
     if (isAwaited && (!this.#hasReturned || this.#hasSeenFailure)) this.#hasSeenFailure = true;
     else this.#failure ??= { reason };

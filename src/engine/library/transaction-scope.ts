@@ -3,37 +3,37 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import type { BucketsLibrary } from "../documents/library/buckets-library.ts";
-import { createEventsScope } from "../events/events-scope.ts";
-import { createKeysScope } from "../keys/keys-scope.ts";
-import { createZMapScope } from "../keys/zmap-scope.ts";
+import type { BucketApiFactory } from "../documents/library/buckets-library.ts";
+import { createTransactionEventsApi } from "../events/events-scope.ts";
+import { createTransactionKeysApi } from "../keys/keys-scope.ts";
+import { createTransactionZMapApi } from "../keys/zmap-scope.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import { createSeriesScope } from "../series/statements/series-api.ts";
-import type { CoreTransactionScope } from "./database-api.ts";
+import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import { resolveKeyContext } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 
-export interface TransactionScopeDependencies {
+export interface SyncTransactionApiDependencies {
   readonly keys: NamespaceKeysOptions;
   readonly model: EventsModel;
-  readonly buckets: BucketsLibrary;
+  readonly buckets: BucketApiFactory;
   readonly series: SeriesWriteService;
 }
 
-export function createTransactionScope(
+export function createSyncTransactionApi(
   tx: Transaction,
-  parts: TransactionScopeDependencies,
-): CoreTransactionScope {
+  parts: SyncTransactionApiDependencies,
+): SyncTransactionWithoutJobs {
   const { keys, model, buckets, series } = parts;
   const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
   return {
     now: keys.clock.now(),
-    events: createEventsScope(model, tx, globalNamespace.id),
-    eventsIn: (namespace) => createEventsScope(model, tx, idOf(namespace)),
+    events: createTransactionEventsApi(model, tx, globalNamespace.id),
+    eventsIn: (namespace) => createTransactionEventsApi(model, tx, idOf(namespace)),
     zmap: (namespace = globalNamespace.name) =>
-      createZMapScope(tx, new ZMapKeyspace(idOf(namespace))),
+      createTransactionZMapApi(tx, new ZMapKeyspace(idOf(namespace))),
     keys: (namespace = globalNamespace.name) =>
-      createKeysScope(tx, resolveKeyContext(tx, keys, namespace)),
+      createTransactionKeysApi(tx, resolveKeyContext(tx, keys, namespace)),
     bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),
     series: (database) => createSeriesScope(tx, series, database),
   };

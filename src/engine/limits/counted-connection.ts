@@ -1,7 +1,7 @@
 /** Counts a connection against the connection limits of its user, API key and namespace. */
 import type { LimitSubject } from "./subject.ts";
 
-export class CountedConnection {
+export class ConnectionLimitSlot {
   readonly #connection: unknown;
   #subjects: readonly LimitSubject[] = [];
 

@@ -6,8 +6,8 @@ import { isCronosError } from "../../base/errors.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import type { LimitSubjectName } from "./limit-names.ts";
 import { visibleLimits } from "../operations/visible-limits.ts";
-import type { LimitedRequest } from "./limits.ts";
-import { CountedConnection } from "./counted-connection.ts";
+import type { MeteredRequest } from "./limits.ts";
+import { ConnectionLimitSlot } from "./counted-connection.ts";
 
 const annName: LimitSubjectName = { kind: "users", name: "ann" };
 const team: LimitSubjectName = { kind: "namespaces", name: "team" };
@@ -21,7 +21,7 @@ async function setUp(t: TestContext) {
   for (const path of ["team.a", "other"]) await engine.namespaces.create(path);
   const ann = users.find("ann") ?? assert.fail();
   /** Returns the limit that refused the request and the wait time, or "" if it was admitted. */
-  const refusal = (request: Partial<LimitedRequest> = {}): string => {
+  const refusal = (request: Partial<MeteredRequest> = {}): string => {
     try {
       limits.admit({ account: ann, namespaces: ["team.a"], amounts: { requests: 1 }, ...request });
       return "";
@@ -90,9 +90,9 @@ test("set() resets a rate's debt only if the rate changes", async (t) => {
 test("admit() counts a connection once, against its current subjects", async (t) => {
   const { limits, refusal } = await setUp(t);
   await limits.set(team, { connections: 1 });
-  const first = new CountedConnection("a:1");
-  const same = new CountedConnection("a:1");
-  const other = new CountedConnection();
+  const first = new ConnectionLimitSlot("a:1");
+  const same = new ConnectionLimitSlot("a:1");
+  const other = new ConnectionLimitSlot();
   assert.deepEqual(
     [first, first, same].map((slot) => refusal({ slot })),
     ["", "", ""],

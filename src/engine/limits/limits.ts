@@ -10,7 +10,7 @@ import { CronosError } from "../../base/errors.ts";
 import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { VerifiedApiKey } from "../series/access/series-keys.ts";
-import type { Account, Users } from "../auth/users.ts";
+import type { Account, UserStore } from "../auth/users.ts";
 import {
   checkLimitValues,
   limitSubjectKindNames,
@@ -20,13 +20,13 @@ import {
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
 import { QuotaEnforcer } from "./quotas.ts";
 import type { QuotaEnforcerDependencies } from "./quotas.ts";
-import type { RateBucket } from "./rate.ts";
-import type { CountedConnection } from "./counted-connection.ts";
+import type { TokenBucketRateLimiter } from "./rate.ts";
+import type { ConnectionLimitSlot } from "./counted-connection.ts";
 import type { RequestUsage, LimitSubject } from "./subject.ts";
-import { LimitSubjects } from "./subjects.ts";
+import { LimitSubjectStore } from "./subjects.ts";
 
 export interface LimitEnforcerDependencies extends QuotaEnforcerDependencies {
-  readonly users: Pick<Users, "find">;
+  readonly users: Pick<UserStore, "find">;
 }
 
 /** The sender of a request: a user, or the holder of an API key. */
@@ -38,16 +38,16 @@ export interface RequestSender {
 /**
  * A request's sender and the data that it accesses, which together decide the limits that apply.
  */
-export interface RequestScope extends RequestSender {
+export interface RequestSenderAndTarget extends RequestSender {
   readonly namespaces?: readonly string[] | undefined;
   /** The target database of an authorized write of points. */
   readonly database?: string | undefined;
 }
 
-export interface LimitedRequest extends RequestScope {
+export interface MeteredRequest extends RequestSenderAndTarget {
   readonly amounts: RequestUsage;
   /** The request's connection, which counts against connection limits from this request on. */
-  readonly slot?: CountedConnection | undefined;
+  readonly slot?: ConnectionLimitSlot | undefined;
   /**
    * The transaction that the request belongs to. A rate limit can refuse only the first request
    * that a transaction charges to it; otherwise a transaction larger than one second's allowance
@@ -84,17 +84,17 @@ export class LimitEnforcer {
   /** True if at least one limit is set. */
   isOn: boolean;
   readonly #parts: LimitEnforcerDependencies;
-  readonly #subjects: LimitSubjects;
+  readonly #subjects: LimitSubjectStore;
   readonly #quotas: QuotaEnforcer;
   readonly #listeners = new Set<() => void>();
   /** The number of requests that each transaction has charged to each rate limit. */
-  readonly #batches = new WeakMap<object, Map<RateBucket, number>>();
+  readonly #batches = new WeakMap<object, Map<TokenBucketRateLimiter, number>>();
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
   readonly #refusals = new Map<string, number>();
 
   constructor(parts: LimitEnforcerDependencies) {
     this.#parts = parts;
-    this.#subjects = new LimitSubjects({
+    this.#subjects = new LimitSubjectStore({
       ...parts,
       onChange: () => this.#changed(),
       onRefused: (kind, limit, count) => {
@@ -145,7 +145,7 @@ export class LimitEnforcer {
   }
 
   /** Charges a request against its limits, or throws LIMIT_EXCEEDED without charging any rate. */
-  admit(request: LimitedRequest): void {
+  admit(request: MeteredRequest): void {
     const { slot } = request;
     const subjects = this.#subjectsOf(request);
     const full = slot?.firstFullSubject(subjects);
@@ -156,45 +156,45 @@ export class LimitEnforcer {
     let longest: { subject: LimitSubject; limit: LimitName; waitMs: number } | undefined;
     for (const subject of subjects) {
       for (const { amount, limit, rate } of subject.rates) {
-        const isAsked = (uses?.get(rate) ?? 0) % BATCH_REQUESTS_MAX === 0;
-        const waitMs = isAsked && (request.amounts[amount] ?? 0) > 0 ? rate.waitMs(now) : 0;
+        const shouldCheck = (uses?.get(rate) ?? 0) % BATCH_REQUESTS_MAX === 0;
+        const waitMs = shouldCheck && (request.amounts[amount] ?? 0) > 0 ? rate.waitMs(now) : 0;
         if (waitMs > (longest?.waitMs ?? 0)) longest = { subject, limit, waitMs };
       }
     }
     if (longest !== undefined) throw longest.subject.refuse(longest.limit, longest.waitMs);
-    take(subjects, request.amounts, { now, uses });
+    consumeRateLimits(subjects, request.amounts, { now, uses });
   }
 
   /**
    * Charges additional usage to an admitted request. Returns how many ms the sender must wait
    * before sending more.
    */
-  charge(place: RequestScope, amounts: RequestUsage): number {
+  charge(scope: RequestSenderAndTarget, amounts: RequestUsage): number {
     const now = this.#parts.clock.monotonic();
-    const subjects = this.#subjectsOf(place);
-    take(subjects, amounts, { now });
+    const subjects = this.#subjectsOf(scope);
+    consumeRateLimits(subjects, amounts, { now });
     const used = subjects.flatMap(({ rates }) => rates.filter(({ amount }) => amounts[amount]));
     return Math.max(0, ...used.map(({ rate }) => rate.waitMs(now)));
   }
 
   /** Counts a connection that was opened before its limit was set, if the limit allows it. */
-  assignSlot(slot: CountedConnection, place: RequestScope): void {
-    const subjects = this.#subjectsOf(place);
+  assignSlot(slot: ConnectionLimitSlot, scope: RequestSenderAndTarget): void {
+    const subjects = this.#subjectsOf(scope);
     if (slot.firstFullSubject(subjects) === undefined) slot.move(subjects);
   }
 
   /** Like admit(), for a write of points that has already been authorized. */
   admitPoints(
-    sender: RequestSender & Pick<LimitedRequest, "batch">,
+    sender: RequestSender & Pick<MeteredRequest, "batch">,
     database: string,
     lines: Uint8Array,
   ): void {
     if (!this.isOn) return;
     this.checkStorageQuota(database);
-    const place = { account: sender.account, key: sender.key, database };
-    const counts = this.#subjectsOf(place).some(({ max }) => max.pointsPerSecond !== undefined);
+    const scope = { account: sender.account, key: sender.key, database };
+    const counts = this.#subjectsOf(scope).some(({ max }) => max.pointsPerSecond !== undefined);
     const amounts = { databaseBytes: lines.length, points: counts ? countLines(lines) : 0 };
-    this.admit({ ...place, amounts, batch: sender.batch });
+    this.admit({ ...scope, amounts, batch: sender.batch });
   }
 
   /** Throws LIMIT_EXCEEDED if a database of time series has used up its storage. */
@@ -250,7 +250,12 @@ export class LimitEnforcer {
     for (const listener of this.#listeners) listener();
   }
 
-  #subjectsOf({ account, key, namespaces = [], database }: RequestScope): readonly LimitSubject[] {
+  #subjectsOf({
+    account,
+    key,
+    namespaces = [],
+    database,
+  }: RequestSenderAndTarget): readonly LimitSubject[] {
     const subjects = this.#subjects;
     const found: LimitSubject[] = [];
     const add = (subject: LimitSubject | undefined): void => {
@@ -268,9 +273,9 @@ export class LimitEnforcer {
     return found;
   }
 
-  #usesOf(batch: object | undefined): Map<RateBucket, number> | undefined {
+  #usesOf(batch: object | undefined): Map<TokenBucketRateLimiter, number> | undefined {
     if (batch === undefined) return undefined;
-    const uses = this.#batches.get(batch) ?? new Map<RateBucket, number>();
+    const uses = this.#batches.get(batch) ?? new Map<TokenBucketRateLimiter, number>();
     this.#batches.set(batch, uses);
     return uses;
   }
@@ -303,10 +308,13 @@ export class LimitEnforcer {
   }
 }
 
-function take(
+function consumeRateLimits(
   subjects: readonly LimitSubject[],
   amounts: RequestUsage,
-  { now, uses }: { readonly now: number; readonly uses?: Map<RateBucket, number> | undefined },
+  {
+    now,
+    uses,
+  }: { readonly now: number; readonly uses?: Map<TokenBucketRateLimiter, number> | undefined },
 ): void {
   for (const { rates } of subjects) {
     for (const { amount, rate } of rates) {

@@ -19,17 +19,17 @@ import type { Operation } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { LimitName } from "./limit-names.ts";
 import { PointStorageMeter } from "./point-bytes.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
-import { storageChanges } from "./row-changes.ts";
+import { computeStorageUsageDeltas } from "./row-changes.ts";
 import { QuotaOwnerCache } from "./row-owners.ts";
 import { RemotePointStorageMeter } from "./remote-point-bytes.ts";
 import type { LimitSubject } from "./subject.ts";
-import type { LimitSubjects } from "./subjects.ts";
+import type { LimitSubjectStore } from "./subjects.ts";
 import { TopicUsageMeter } from "./topic-usage-meter.ts";
 
 export interface QuotaEnforcerDependencies {
@@ -39,7 +39,7 @@ export interface QuotaEnforcerDependencies {
   readonly namespaces: NamespacesService;
   readonly series: SeriesModels;
   readonly seriesWrites: Pick<SeriesWriteService, "limitSeries">;
-  readonly warnings: ThrottledWarnings;
+  readonly warnings: WarningThrottle;
 }
 
 /** The usage of a namespace that has quotas, including its descendants. */
@@ -68,7 +68,7 @@ const START_STEPS_MAX = 250;
 
 export class QuotaEnforcer {
   readonly #parts: QuotaEnforcerDependencies;
-  readonly #subjects: LimitSubjects;
+  readonly #subjects: LimitSubjectStore;
   readonly #points: readonly [PointStorageMeter, RemotePointStorageMeter];
   #uses = new Map<LimitSubject, NamespaceUse>();
   #owners: QuotaOwnerCache<NamespaceUse> | undefined;
@@ -79,7 +79,7 @@ export class QuotaEnforcer {
   #timer: Timer | undefined;
   #isRunning = false;
 
-  constructor(parts: QuotaEnforcerDependencies, subjects: LimitSubjects) {
+  constructor(parts: QuotaEnforcerDependencies, subjects: LimitSubjectStore) {
     this.#parts = parts;
     this.#subjects = subjects;
     this.#points = [
@@ -200,7 +200,7 @@ export class QuotaEnforcer {
   #checkRows(operation: Operation): void {
     this.#followNamespaces();
     if (this.#owners === undefined) return;
-    const changes = storageChanges(operation, this.#parts.shard.tip, this.#owners);
+    const changes = computeStorageUsageDeltas(operation, this.#parts.shard.tip, this.#owners);
     for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
     for (const [{ rows }, change] of changes) rows?.add(change);
   }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RateBucket } from "./rate.ts";
+import { TokenBucketRateLimiter } from "./rate.ts";
 
-test("RateBucket lets a second's allowance pass at once, and saves no more than that", () => {
-  const rate = new RateBucket(10, 0);
+test("TokenBucketRateLimiter lets a second's allowance pass at once, and saves no more than that", () => {
+  const rate = new TokenBucketRateLimiter(10, 0);
   for (const now of [0, 60_000]) {
     let passed = 0;
     for (; rate.waitMs(now) === 0; passed++) rate.take(1, now);
@@ -11,9 +11,9 @@ test("RateBucket lets a second's allowance pass at once, and saves no more than 
   }
 });
 
-test("RateBucket keeps the average, whatever the size of the requests", () => {
+test("TokenBucketRateLimiter keeps the average, whatever the size of the requests", () => {
   for (const size of [1, 7, 1_000, 25_000]) {
-    const rate = new RateBucket(1_000, 0);
+    const rate = new TokenBucketRateLimiter(1_000, 0);
     let now = 0;
     let taken = 0;
     while (now < 100_000) {
@@ -26,8 +26,8 @@ test("RateBucket keeps the average, whatever the size of the requests", () => {
   }
 });
 
-test("RateBucket.used() is about what was taken in the last second", () => {
-  const rate = new RateBucket(1_000, 0);
+test("TokenBucketRateLimiter.used() is about what was taken in the last second", () => {
+  const rate = new TokenBucketRateLimiter(1_000, 0);
   for (let now = 0; now < 2_500; now += 10) rate.take(3, now);
   assert.deepEqual(
     [2_500, 3_500, 4_000].map((now) => rate.used(now)),

@@ -7,7 +7,7 @@
  */
 const SECOND_MS = 1_000;
 
-export class RateBucket {
+export class TokenBucketRateLimiter {
   readonly perSecond: number;
   /** The total amount taken since the bucket was created. */
   total = 0;

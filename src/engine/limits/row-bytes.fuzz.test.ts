@@ -6,7 +6,7 @@ import { Keyspace } from "../../models/keys/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
-import { storageChanges } from "./row-changes.ts";
+import { computeStorageUsageDeltas } from "./row-changes.ts";
 import { QuotaOwnerCache } from "./row-owners.ts";
 
 const ROWS = 900;
@@ -52,7 +52,8 @@ test("RowStorageMeter is exact after each measurement, despite concurrent writes
       path === "other" ? [] : [rows],
     );
     shard.guard = (operation) => {
-      for (const [owner, change] of storageChanges(operation, shard.tip, owners)) owner.add(change);
+      for (const [owner, change] of computeStorageUsageDeltas(operation, shard.tip, owners))
+        owner.add(change);
     };
     const check = (): void => {
       const all = heads.flatMap((head) => [...shard.tip.range(head, `${head}:`)]);

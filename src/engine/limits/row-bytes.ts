@@ -25,7 +25,7 @@ import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { StorageChange } from "./row-changes.ts";
+import type { StorageUsageDelta } from "./row-changes.ts";
 import { bucketAndIndexIds } from "./row-owners.ts";
 
 /** The maximum rows and bytes that one scan step reads. Either takes about a millisecond. */
@@ -34,7 +34,7 @@ const STEP_BYTES = 1024 * 1024;
 /** Opening a range costs as much as reading this many rows. */
 const RANGE_ROWS = 5;
 
-interface Part {
+interface MeteredRange {
   readonly start: Key;
   readonly end: Key;
   /** Set for a bucket's documents, whose size is read from the bucket's statistics instead. */
@@ -43,7 +43,7 @@ interface Part {
 
 interface Reading {
   /** The ranges left to scan, in reverse order. */
-  readonly parts: Part[];
+  readonly parts: MeteredRange[];
   /** The scan position. Rows before this key are included in `bytes`. */
   next: Key;
   bytes: number;
@@ -82,7 +82,7 @@ export class RowStorageMeter {
   }
 
   /** Accounts for an operation that is about to be applied. */
-  add({ rows, bytes, isIncomplete }: StorageChange): void {
+  add({ rows, bytes, isIncomplete }: StorageUsageDelta): void {
     this.bytes = Math.max(0, this.bytes + bytes);
     this.#isStale ||= isIncomplete;
     const reading = this.#reading;
@@ -93,7 +93,7 @@ export class RowStorageMeter {
   step(): void {
     const { tip } = this.#shard;
     if (this.#reading === undefined) {
-      this.#reading = { parts: partsOf(tip, this.#path), next: "", bytes: 0 };
+      this.#reading = { parts: meteredRangesOf(tip, this.#path), next: "", bytes: 0 };
       this.#isStale = false;
     }
     const reading = this.#reading;
@@ -106,8 +106,8 @@ export class RowStorageMeter {
   }
 }
 
-function partsOf(view: ReadView, path: string): Part[] {
-  const parts: Part[] = [];
+function meteredRangesOf(view: ReadView, path: string): MeteredRange[] {
+  const parts: MeteredRange[] = [];
   for (const [first, last] of subtreeNamespaceIds(view, path).flatMap(namespaceIdRanges)) {
     const ends = dataRanges(last).map(({ end }) => end);
     parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
@@ -124,7 +124,7 @@ function partsOf(view: ReadView, path: string): Part[] {
   return parts.sort((a, b) => (a.start < b.start ? 1 : -1));
 }
 
-function dataRanges(namespaceId: number): Part[] {
+function dataRanges(namespaceId: number): MeteredRange[] {
   return [...new Keyspace(namespaceId).ranges, new ZMapKeyspace(namespaceId)];
 }
 

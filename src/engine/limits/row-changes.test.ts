@@ -5,7 +5,7 @@ import { CronosError } from "../../base/errors.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { storageChanges } from "./row-changes.ts";
+import { computeStorageUsageDeltas } from "./row-changes.ts";
 import { QuotaOwnerCache } from "./row-owners.ts";
 
 const space = new ZMapKeyspace(0);
@@ -18,7 +18,7 @@ async function setUp() {
   const changeOf = (write: (tx: Transaction) => void, before: ReadView = shard.tip) => {
     let told: readonly unknown[] = [];
     shard.guard = (operation) => {
-      const change = storageChanges(operation, before, owners).get("own");
+      const change = computeStorageUsageDeltas(operation, before, owners).get("own");
       told = [change?.bytes, change?.adds, change?.isIncomplete];
     };
     shard.run(write);
@@ -27,7 +27,7 @@ async function setUp() {
   return { shard, changeOf };
 }
 
-test("storageChanges() reads a bounded part of a deleted range and marks it incomplete", async () => {
+test("computeStorageUsageDeltas() reads a bounded part of a deleted range and marks it incomplete", async () => {
   const { shard, changeOf } = await setUp();
   const fill = (tx: Transaction): void => {
     for (let n = 1_000; n < 4_000; n++) tx.put(space.row(String(n)), Buffer.alloc(1));
@@ -40,7 +40,7 @@ test("storageChanges() reads a bounded part of a deleted range and marks it inco
   await shard.close();
 });
 
-test("storageChanges() lets a damaged row be deleted", async () => {
+test("computeStorageUsageDeltas() lets a damaged row be deleted", async () => {
   const { shard, changeOf } = await setUp();
   const fail = (): never => {
     throw new CronosError("CORRUPTION", "A row is damaged");

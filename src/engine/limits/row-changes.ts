@@ -16,7 +16,7 @@ const RANGE_ROWS_MAX = 1_000;
 const RANGE_BYTES_MAX = 1024 * 1024;
 
 /** An operation's effect on the storage use of one namespace that has quotas. */
-export class StorageChange {
+export class StorageUsageDelta {
   /** The size change of each row in bytes, which is negative if the row shrinks. */
   readonly rows: [key: Key, bytes: number][] = [];
   bytes = 0;
@@ -43,13 +43,13 @@ export function bytesOfRow(key: Key, value: Uint8Array, kind: QuotaRowKind): num
 }
 
 /** Returns the operation's size changes per owner. `before` is the state before the operation. */
-export function storageChanges<Owner>(
+export function computeStorageUsageDeltas<Owner>(
   operation: Pick<Operation, "peek" | "get">,
   before: ReadView,
   owners: QuotaOwnerCache<Owner>,
-): ReadonlyMap<Owner, StorageChange> {
+): ReadonlyMap<Owner, StorageUsageDelta> {
   owners.forgetOld();
-  const touched = new TouchedRows(before, owners);
+  const touched = new WrittenRowCollector(before, owners);
   operation.peek(touched);
   for (const [key, { kind, owners: own }] of touched.rows) {
     const old = touched.bytesIn(before, key);
@@ -64,12 +64,12 @@ export function storageChanges<Owner>(
   return touched.changes;
 }
 
-class TouchedRows<Owner> implements WriteSink {
+class WrittenRowCollector<Owner> implements WriteSink {
   readonly rows = new Map<
     Key,
     { readonly kind: QuotaRowKind; readonly owners: readonly Owner[] }
   >();
-  readonly changes = new Map<Owner, StorageChange>();
+  readonly changes = new Map<Owner, StorageUsageDelta>();
   readonly #before: ReadView;
   readonly #owners: QuotaOwnerCache<Owner>;
   #rangeRows = 0;
@@ -102,9 +102,9 @@ class TouchedRows<Owner> implements WriteSink {
     if (kind === "bucket" || !this.#touchRange(start, end, kind)) this.#incomplete(owners);
   }
 
-  changesOf(owners: readonly Owner[]): readonly StorageChange[] {
+  changesOf(owners: readonly Owner[]): readonly StorageUsageDelta[] {
     return owners.map((owner) => {
-      const change = this.changes.get(owner) ?? new StorageChange();
+      const change = this.changes.get(owner) ?? new StorageUsageDelta();
       this.changes.set(owner, change);
       return change;
     });
@@ -159,7 +159,7 @@ class TouchedRows<Owner> implements WriteSink {
     for (const change of this.#incomplete(this.#owners.ofRow(key, "bucket"))) change.defines = true;
   }
 
-  #incomplete(owners: readonly Owner[]): readonly StorageChange[] {
+  #incomplete(owners: readonly Owner[]): readonly StorageUsageDelta[] {
     const changes = this.changesOf(owners);
     for (const change of changes) change.isIncomplete = true;
     return changes;

@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { limitDefinitions, limitSubjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
-import { RateBucket } from "./rate.ts";
+import { TokenBucketRateLimiter } from "./rate.ts";
 
 /** Maps each quantity of a request to the rate limit that it counts against. */
 const rateLimits = {
@@ -23,7 +23,7 @@ export type RequestUsage = { readonly [Name in AmountName]?: number };
 export interface SubjectRateLimit {
   readonly amount: AmountName;
   readonly limit: LimitName;
-  readonly rate: RateBucket;
+  readonly rate: TokenBucketRateLimiter;
 }
 
 /**
@@ -37,7 +37,7 @@ export class LimitSubject implements LimitSubjectName {
   readonly name: string;
   max: LimitValues = {};
   rates: readonly SubjectRateLimit[] = [];
-  /** The open connections, each with the number of CountedConnection objects that refer to it. */
+  /** The open connections, each with the number of ConnectionLimitSlot objects that refer to it. */
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
   /** The subject's usage in other shards' processes. */
@@ -67,7 +67,7 @@ export class LimitSubject implements LimitSubjectName {
       const otherBytes = this.kind === "databases" ? "bytes" : "databaseBytes";
       if (perSecond === undefined || amount === otherBytes) return [];
       const kept = before.find((each) => each.limit === limit && each.rate.perSecond === perSecond);
-      return [kept ?? { amount, limit, rate: new RateBucket(perSecond, now) }];
+      return [kept ?? { amount, limit, rate: new TokenBucketRateLimiter(perSecond, now) }];
     });
   }
 

@@ -2,16 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import { LimitSubjects } from "./subjects.ts";
+import { LimitSubjectStore } from "./subjects.ts";
 
 async function setUp() {
   const { shard } = await openTestShard();
   const clock = { monotonic: () => 0 };
-  const open = () => new LimitSubjects({ shard, clock, onChange: () => {}, onRefused: () => {} });
+  const open = () =>
+    new LimitSubjectStore({ shard, clock, onChange: () => {}, onRefused: () => {} });
   return { shard, open, subjects: open() };
 }
 
-test("LimitSubjects are restored from their stored rows", async () => {
+test("LimitSubjectStore are restored from their stored rows", async () => {
   const { shard, open, subjects } = await setUp();
   await subjects.put({ kind: "keys", name: "home/a:b" }, { pointsPerSecond: 5 });
   await subjects.put({ kind: "users", name: "zoë" }, { connections: 1 });
@@ -34,7 +35,7 @@ test("LimitSubjects are restored from their stored rows", async () => {
   await shard.close();
 });
 
-test("LimitSubjects.forNamespace() finds a namespace and its ancestors by whole names", async () => {
+test("LimitSubjectStore.forNamespace() finds a namespace and its ancestors by whole names", async () => {
   const { shard, subjects } = await setUp();
   for (const name of ["a", "a.b.c", "ab"]) {
     await subjects.put({ kind: "namespaces", name }, { connections: 1 });
@@ -49,12 +50,12 @@ test("LimitSubjects.forNamespace() finds a namespace and its ancestors by whole 
   await shard.close();
 });
 
-test("LimitSubjects follow rows written by another node and keep their counters", async (t) => {
+test("LimitSubjectStore follow rows written by another node and keep their counters", async (t) => {
   const { shard, subjects: leading } = await setUp();
   const attach = t.mock.method(shard, "attach");
   const onChange = t.mock.fn();
   const clock = { monotonic: () => 0 };
-  const following = new LimitSubjects({ shard, clock, onChange, onRefused: () => {} });
+  const following = new LimitSubjectStore({ shard, clock, onChange, onRefused: () => {} });
   const refresh = (): void => attach.mock.calls[0]?.arguments[0].rebuild(shard.tip);
   const ann = { kind: "users", name: "ann" } as const;
   await leading.put(ann, { connections: 1 });

@@ -24,15 +24,15 @@ export { prefix as limitsPrefix };
 export const LIMIT_SUBJECTS_MAX = 10_000;
 const NAME_BYTES_MAX = 1_800;
 
-export interface LimitSubjectsDependencies {
+export interface LimitSubjectStoreDependencies {
   readonly shard: Shard;
   readonly clock: Pick<Clock, "monotonic">;
   readonly onChange: () => void;
   readonly onRefused: (kind: LimitSubjectKind, limit: LimitName, count: number) => void;
 }
 
-export class LimitSubjects {
-  readonly #parts: LimitSubjectsDependencies;
+export class LimitSubjectStore {
+  readonly #parts: LimitSubjectStoreDependencies;
   /** All subjects, keyed by row key. */
   readonly #all = new Map<Key, LimitSubject>();
   /** The subjects by kind and name. User names are binary strings here, as in engine/auth. */
@@ -40,7 +40,7 @@ export class LimitSubjects {
     limitSubjectKindNames.map((kind) => [kind, new Map<string, LimitSubject>()]),
   );
 
-  constructor(parts: LimitSubjectsDependencies) {
+  constructor(parts: LimitSubjectStoreDependencies) {
     this.#parts = parts;
     this.#load(parts.shard.tip);
     parts.shard.attach({ rebuild: (view) => this.reload(view) });
@@ -112,10 +112,10 @@ export class LimitSubjects {
 
   /** Loads the rows and returns true if anything changed. A follower calls this frequently. */
   #load(view: ReadView): boolean {
-    const gone = new Set(this.#all.keys());
+    const removedKeys = new Set(this.#all.keys());
     let hasChanged = false;
     for (const [key, value] of view.range(prefix, keyAfterPrefix(prefix))) {
-      gone.delete(key);
+      removedKeys.delete(key);
       const text = Buffer.from(value).toString();
       if (text === JSON.stringify(this.#all.get(key)?.max)) continue;
       const name = nameIn(key);
@@ -124,8 +124,8 @@ export class LimitSubjects {
       this.#set(name, JSON.parse(text) as LimitValues);
       hasChanged = true;
     }
-    for (const key of gone) this.#forget(key);
-    return hasChanged || gone.size > 0;
+    for (const key of removedKeys) this.#forget(key);
+    return hasChanged || removedKeys.size > 0;
   }
 
   #set(name: LimitSubjectName, max: LimitValues): LimitSubject {

@@ -70,7 +70,7 @@ export class TimeBudget {
  * Computes tallies (counts that need a scan of rows), and finishes them in the background if a
  * request runs out of time.
  */
-export class TallyReader {
+export class IncrementalCountRunner {
   readonly #parts: MonitorDependencies;
   readonly #waiting = new Set<IncrementalTally>();
 

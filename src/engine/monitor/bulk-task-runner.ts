@@ -81,7 +81,7 @@ export class BulkTaskRunner {
 
   /** Creates a task and resolves to its id once it is stored. */
   async add(
-    place: Pick<BulkTaskRow, "namespaceId" | "topicId">,
+    scope: Pick<BulkTaskRow, "namespaceId" | "topicId">,
     request: BulkTaskRequest,
     user: string,
   ): Promise<number> {
@@ -93,7 +93,7 @@ export class BulkTaskRunner {
     }
     const id = ++this.#lastId;
     const begun = { state: "running", scanned: 0, matched: 0, sample: [] } as const;
-    const row = { ...request, ...begun, id, user, createdAt: shard.now, ...place };
+    const row = { ...request, ...begun, id, user, createdAt: shard.now, ...scope };
     const old = alike.filter(isTaskFinished).slice(0, -ENDED_TASKS_MAX);
     await this.#save(row, (tx) => {
       for (const each of old) tx.delete(bulkTaskPrefix + encodeKeyU32(each.id));
@@ -191,10 +191,12 @@ export class BulkTaskRunner {
   async #step(task: BulkTaskRow): Promise<number> {
     const parts = this.#parts;
     const all = task.topicId === undefined ? parts.allKeys?.() : undefined;
-    const away =
+    const remoteStep =
       all === undefined ? parts.awayStep?.(task) : runCrossShardDeleteStep(parts, task, all);
     const step =
-      away === undefined ? planNextTaskStep(parts, task) : { change() {}, ...(await away) };
+      remoteStep === undefined
+        ? planNextTaskStep(parts, task)
+        : { change() {}, ...(await remoteStep) };
     const { count, change } = step;
     const now = this.#rows.get(task.id);
     if (now === undefined) return count;

@@ -26,7 +26,7 @@ import {
   requireDeadLettersIndexed,
 } from "./filter.ts";
 import { withStoredProgress } from "./bulk-task-progress.ts";
-import { isDeadLetterTask, unfinishedStates } from "./bulk-task.ts";
+import { isDeadLetterTask, unfinishedEventStates } from "./bulk-task.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
 
@@ -74,9 +74,9 @@ export async function runCrossShardDeleteStep(
   if (namespace === undefined) throw namespaceRemoved();
   const batch = new StepBatch(task);
   const found: Key[] = [];
-  const place = { namespace, prefix: toBinaryString(task.filter.prefix ?? "") };
-  const take = taker(batch, found);
-  const { scanned, next } = await all.slice(place, { from: task.keys ?? "", take });
+  const scope = { namespace, prefix: toBinaryString(task.filter.prefix ?? "") };
+  const take = createKeyCollector(batch, found);
+  const { scanned, next } = await all.slice(scope, { from: task.keys ?? "", take });
   if (task.dryRun !== true && found.length > 0) await all.delete(namespace, found);
   const stepped = { scanned, isOver: next === undefined, cursor: { keys: next }, change: () => {} };
   return stepTo(parts, { task, batch }, stepped);
@@ -84,8 +84,8 @@ export async function runCrossShardDeleteStep(
 
 function stepTo(
   parts: BulkTaskStepDependencies,
-  { task, batch }: Stepping,
-  stepped: Stepped,
+  { task, batch }: StepInput,
+  stepped: StepResult,
 ): BulkTaskStep {
   const { scanned, isOver, cursor, change } = stepped;
   const matched = task.matched + batch.count;
@@ -137,18 +137,18 @@ class StepBatch {
   }
 }
 
-interface Stepping {
+interface StepInput {
   readonly task: BulkTaskRow;
   readonly batch: StepBatch;
 }
 
-interface Stepped extends Pick<BulkTaskStep, "change"> {
+interface StepResult extends Pick<BulkTaskStep, "change"> {
   readonly scanned: number;
   readonly isOver: boolean;
   readonly cursor: Pick<BulkTaskRow, "events" | "letters" | "keys">;
 }
 
-function stepOf(parts: BulkTaskStepDependencies, stepping: Stepping): Stepped {
+function stepOf(parts: BulkTaskStepDependencies, stepping: StepInput): StepResult {
   const { task } = stepping;
   if (task.topicId === undefined) return keysStep(parts, stepping);
   const topic = parts.model.catalog.byId(task.topicId);
@@ -159,11 +159,14 @@ function stepOf(parts: BulkTaskStepDependencies, stepping: Stepping): Stepped {
   return (isDeadLetterTask(task) ? lettersStep : eventsStep)(parts, topic, stepping);
 }
 
-function keysStep({ shard, keysOf }: BulkTaskStepDependencies, { task, batch }: Stepping): Stepped {
+function keysStep(
+  { shard, keysOf }: BulkTaskStepDependencies,
+  { task, batch }: StepInput,
+): StepResult {
   const keys = keysOf(task.namespaceId);
   if (keys === undefined) throw namespaceRemoved();
   const found: Key[] = [];
-  const take = taker(batch, found);
+  const take = createKeyCollector(batch, found);
   const scan = { ...keys, prefix: toBinaryString(task.filter.prefix ?? "") };
   const { scanned, next } = scanKeySlice(shard.tip, scan, { from: task.keys ?? "", take });
   const change = (tx: Transaction): void => {
@@ -173,7 +176,10 @@ function keysStep({ shard, keysOf }: BulkTaskStepDependencies, { task, batch }: 
   return { scanned, isOver: next === undefined, cursor: { keys: next }, change };
 }
 
-function taker(batch: StepBatch, found: Key[]): (listed: ListedKey) => KeyScanDecision {
+function createKeyCollector(
+  batch: StepBatch,
+  found: Key[],
+): (listed: ListedKey) => KeyScanDecision {
   return ({ key }) => (batch.addKey(key) && found.push(key) > 0 ? "taken" : "stop");
 }
 
@@ -189,14 +195,14 @@ function cutoffOf({ createdAt, asOf = Infinity }: BulkTaskRow): number {
 function eventsStep(
   { shard, model }: MonitorDependencies,
   topic: Topic,
-  { task, batch }: Stepping,
-): Stepped {
+  { task, batch }: StepInput,
+): StepResult {
   const { action, filter, at = 0, events: cursor = [0] } = task;
   const newest = cutoffOf(task);
-  const states = filter.states ?? unfinishedStates;
+  const states = filter.states ?? unfinishedEventStates;
   const scan = buildEventScan(model, topic, { ...filter, states, order: "life" });
   if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
-  const places: EventLocation[] = [];
+  const locations: EventLocation[] = [];
   const take = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
     // Skip an event that already has the new due time, since the scan may meet it again after
@@ -204,7 +210,7 @@ function eventsStep(
     const isThere = action === "move" && readScheduleTime(bytes, start, end) === at;
     if (isThere || event.createdAt > newest) return true;
     if (!batch.add(bytes.subarray(start, end), bytes)) return false;
-    places.push(event);
+    locations.push(event);
     return true;
   };
   const { scanned, next } = scanEventSlice(shard.tip, scan, {
@@ -218,14 +224,18 @@ function eventsStep(
     if (action === "cancel") tx.useReserve();
     model.changes.changeAt(
       tx,
-      places,
+      locations,
       action === "move" ? { kind: "reschedule", at } : { kind: "cancel" },
     );
   };
   return { scanned, isOver: next === undefined, cursor: { events: next }, change };
 }
 
-function lettersStep(parts: MonitorDependencies, topic: Topic, { task, batch }: Stepping): Stepped {
+function lettersStep(
+  parts: MonitorDependencies,
+  topic: Topic,
+  { task, batch }: StepInput,
+): StepResult {
   const { shard, model, clock } = parts;
   const { action, filter, letters: cursor } = task;
   const groups = matchingGroups(model, [topic], filter);

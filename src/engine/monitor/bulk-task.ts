@@ -21,10 +21,15 @@ export type BulkTaskAction = (typeof bulkTaskActions)[number];
 export const bulkTaskStates = ["running", "paused", "done", "stopped", "failed"] as const;
 export type BulkTaskState = (typeof bulkTaskStates)[number];
 
-export const unfinishedStates: readonly EventState[] = ["pending", "ready", "retrying", "running"];
+export const unfinishedEventStates: readonly EventState[] = [
+  "pending",
+  "ready",
+  "retrying",
+  "running",
+];
 
 /** Maps each action on events to the operation whose permissions it requires. */
-export const operationOfTaskAction: Readonly<
+export const requiredOperationByTaskAction: Readonly<
   Record<Exclude<BulkTaskAction, "delete-keys">, keyof EventsApi>
 > = {
   cancel: "cancel",
@@ -93,7 +98,7 @@ export function checkBulkTaskRequest(request: BulkTaskRequest): void {
   if (action === "delete-keys") return checkKeysFilter(filter);
   if (filter.topic === undefined)
     throw invalidFieldError("filter.topic", undefined, "the name of a topic");
-  const allowed = isDeadLetterTask(request) ? ["dead"] : unfinishedStates;
+  const allowed = isDeadLetterTask(request) ? ["dead"] : unfinishedEventStates;
   const wrong = filter.states?.find((state) => !allowed.includes(state));
   if (wrong !== undefined) {
     throw invalidFieldError(
@@ -102,11 +107,13 @@ export function checkBulkTaskRequest(request: BulkTaskRequest): void {
       `${allowed.join(", ")}, for the action ${action}`,
     );
   }
-  const ofLetters = (["error", "pattern"] as const).find((name) => filter[name] !== undefined);
-  if (ofLetters !== undefined && !isDeadLetterTask(request)) {
+  const deadLetterField = (["error", "pattern"] as const).find(
+    (name) => filter[name] !== undefined,
+  );
+  if (deadLetterField !== undefined && !isDeadLetterTask(request)) {
     throw invalidFieldError(
-      `filter.${ofLetters}`,
-      filter[ofLetters],
+      `filter.${deadLetterField}`,
+      filter[deadLetterField],
       "none, except for retry and purge",
     );
   }

@@ -11,7 +11,7 @@ import type { ContentFilter } from "../../models/events/monitor/event-filter.ts"
 import { eventStates } from "../../models/events/monitor/event-scan.ts";
 import type { EventScanQuery, ScanOrder } from "../../models/events/monitor/event-scan.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { sharedGroups } from "./viewer.ts";
+import { nonPrivateGroupsOfTopic } from "./viewer.ts";
 import { CronosError } from "../../base/errors.ts";
 
 /** An event matches if it satisfies every given field. */
@@ -52,7 +52,7 @@ export function buildEventScan(
   topic: Topic,
   filter: EventFilter & { readonly order: ScanOrder },
 ): EventScanQuery | undefined {
-  const groups = sharedGroups(model, topic);
+  const groups = nonPrivateGroupsOfTopic(model, topic);
   const group = groups.find(({ name }) => name === filter.group);
   if (group === undefined && filter.group !== undefined) return undefined;
   const { states = eventStates, from = 0, to = KEY_U48_MAX + 1, order } = filter;
@@ -80,7 +80,7 @@ export function matchingGroups(
 ): Group[] {
   const [named] = topic === undefined ? [] : topics;
   if (named !== undefined && group !== undefined) return [model.groups.get(named, group)];
-  const all = topics.flatMap((each) => sharedGroups(model, each));
+  const all = topics.flatMap((each) => nonPrivateGroupsOfTopic(model, each));
   return group === undefined ? all : all.filter(({ name }) => name === group);
 }
 

@@ -3,7 +3,7 @@ import { adminAccessRequest } from "../auth/admin-request.ts";
 import type { AuditRecord, AuditLog } from "../auth/audit-log.ts";
 import { resolvePageLimit } from "../common/page.ts";
 import { decodePageToken, encodePageToken } from "./page-token.ts";
-import type { MonitorViewer } from "./viewer.ts";
+import type { MonitorAccessFilter } from "./viewer.ts";
 
 export interface AuditLogQuery {
   readonly topic?: string | undefined;
@@ -26,7 +26,7 @@ export interface AuditLogPage {
  */
 export async function listAuditLog(
   log: AuditLog,
-  viewer: MonitorViewer,
+  viewer: MonitorAccessFilter,
   { topic, group, id, ...page }: AuditLogQuery,
 ): Promise<AuditLogPage> {
   viewer.require("listGroups", topic);

@@ -4,11 +4,11 @@ import fc from "fast-check";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { globMatches } from "../../base/glob.ts";
 import type { KeysQuery } from "./list-keys.ts";
-import type { Monitor } from "./monitor.ts";
+import type { MonitoringSession } from "./monitor.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-async function allPages(monitor: Monitor, query: KeysQuery): Promise<readonly string[]> {
+async function allPages(monitor: MonitoringSession, query: KeysQuery): Promise<readonly string[]> {
   const found: string[] = [];
   let after: string | undefined;
   do {

@@ -28,7 +28,7 @@ import { resolvePageLimit } from "../common/page.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorDependencies } from "./budget.ts";
 import { decodePageToken, encodePageToken } from "./page-token.ts";
-import type { MonitorViewer } from "./viewer.ts";
+import type { MonitorAccessFilter } from "./viewer.ts";
 
 export interface KeysQuery {
   readonly prefix?: string | undefined;
@@ -50,7 +50,7 @@ export interface KeysPage {
 
 export async function listKeys(
   parts: MonitorDependencies,
-  viewer: MonitorViewer,
+  viewer: MonitorAccessFilter,
   query: KeysQuery,
 ): Promise<KeysPage> {
   const request = listKeysAccessRequest(viewer.namespace);
@@ -64,18 +64,18 @@ export async function listKeys(
     prefix,
   };
   const isWanted = (key: Key): boolean => viewer.access?.mayShow(key, request) !== false;
-  const page = new Page({ ...query, prefix }, isWanted);
+  const page = new KeysPageBuilder({ ...query, prefix }, isWanted);
   const starts = readableStarts(viewer);
   const budget = new TimeBudget(parts);
   const all = parts.allKeys?.();
-  const place = { namespace: viewer.namespace, prefix };
+  const location = { namespace: viewer.namespace, prefix };
   const first =
     query.after === undefined
       ? scanCursorForPrefix(prefix)
       : decodePageToken(query.after, isPosition);
   for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };
-    const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
+    const slice = all?.slice(location, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
     const { next }: KeyScanProgress = await slice;
     from = next === undefined ? undefined : readableFrom(next, starts);
     if (from !== undefined && (page.isFull || !(await budget.mayContinue()))) {
@@ -87,20 +87,20 @@ export async function listKeys(
   const neighbour = async (reverse: boolean): Promise<Key | undefined> => {
     const isShown = (key: Key): boolean =>
       key.length < SHORTENED_NAME_BYTES && isText(key) && isWanted(key);
-    const way = { reverse, isWanted: isShown };
+    const searchOptions = { reverse, isWanted: isShown };
     return all === undefined
-      ? findNearestKey(parts.shard.tip, scan, way)
-      : all.neighbour(place, way);
+      ? findNearestKey(parts.shard.tip, scan, searchOptions)
+      : all.neighbour(location, searchOptions);
   };
   const [before, behind] = await Promise.all([neighbour(true), neighbour(false)]);
   return { levels, items, before, behind };
 }
 
-class Page {
+class KeysPageBuilder {
   readonly levels: Key[] = [];
   readonly items: ListedKey[] = [];
   isFull = false;
-  readonly #room = new PageByteBudget();
+  readonly #byteBudget = new PageByteBudget();
   readonly #prefix: Key;
   readonly #separator: Key;
   readonly #limit: number;
@@ -120,7 +120,7 @@ class Page {
     // instead.
     const level = found !== undefined && isText(found) ? found : undefined;
     const hasRoom = this.levels.length + this.items.length < this.#limit;
-    this.isFull = !hasRoom || !this.#room.take((level ?? listed.key).length + 64);
+    this.isFull = !hasRoom || !this.#byteBudget.take((level ?? listed.key).length + 64);
     if (this.isFull) return "stop";
     if (level === undefined) this.items.push(listed);
     else this.levels.push(level);
@@ -129,7 +129,7 @@ class Page {
 }
 
 /** Returns the sorted literal prefixes of the key patterns that the viewer may read. */
-function readableStarts({ access }: MonitorViewer): readonly Key[] {
+function readableStarts({ access }: MonitorAccessFilter): readonly Key[] {
   if (access === undefined) return [""];
   const rules = ruleSetsOf(access.state).flatMap(({ keys }) => keys.filter(({ read }) => read));
   return rules.map(({ pattern }) => scanCursorForPrefix(globPrefix(pattern))).sort();
@@ -138,9 +138,9 @@ function readableStarts({ access }: MonitorViewer): readonly Key[] {
 /**
  * Skips ahead to the next position that the viewer may read. Returns undefined if there is none.
  */
-function readableFrom(place: Key, starts: readonly Key[]): Key | undefined {
-  if (starts.some((start) => place.startsWith(start))) return place;
-  return starts.find((start) => start > place);
+function readableFrom(location: Key, starts: readonly Key[]): Key | undefined {
+  if (starts.some((start) => location.startsWith(start))) return location;
+  return starts.find((start) => start > location);
 }
 
 function isText(key: Key): boolean {

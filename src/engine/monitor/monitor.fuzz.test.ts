@@ -13,9 +13,9 @@ import type { EventInspection } from "../../models/events/monitor/event-inspecti
 import { eventStates } from "../../models/events/monitor/event-scan.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { EventState, StoredEvent } from "../events/events-api.ts";
-import type { Monitor } from "./monitor.ts";
+import type { MonitoringSession } from "./monitor.ts";
 import type { FoundEvent, SearchQuery } from "./search-events.ts";
-import { sharedGroups } from "./viewer.ts";
+import { nonPrivateGroupsOfTopic } from "./viewer.ts";
 
 const topic = "t";
 const groups = ["a", "b"];
@@ -43,7 +43,7 @@ class World {
     this.random = new SeededRandom(seed);
   }
 
-  get monitor(): Monitor {
+  get monitor(): MonitoringSession {
     return this.db.engine.monitors.of("global");
   }
 
@@ -124,7 +124,7 @@ class World {
     const stored = model.catalog.find(topic);
     assert.ok(stored !== undefined);
     const { open } = model.dispatcher;
-    const parts = { groups: sharedGroups(model, stored), open, clock: this.db.clock };
+    const parts = { groups: nonPrivateGroupsOfTopic(model, stored), open, clock: this.db.clock };
     return [...this.#deadLetters.values()].flatMap(({ id: own, partition: number, offset }) => {
       const partition = own === id ? stored.partitionAt(number) : undefined;
       return (partition && inspectStoredEvent(shard.tip, { partition, offset }, parts)) ?? [];

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
 import { createEventInEachState } from "../../../test/support/events-in-states.ts";
-import type { Monitor } from "./monitor.ts";
+import type { MonitoringSession } from "./monitor.ts";
 
 const topic = "t";
 const names = { isCommand: () => true, isCategory: () => true };
-const monitorOf = ({ engine }: EngineFixture): Monitor => engine.monitors.of("global");
+const monitorOf = ({ engine }: EngineFixture): MonitoringSession => engine.monitors.of("global");
 const sum = (counts: readonly number[] = []): number => counts.reduce((a, b) => a + b, 0);
 
 test("a group's status has its waiting and in-flight events and the oldest one's age", async (t) => {

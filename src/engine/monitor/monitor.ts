@@ -12,22 +12,22 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import { deleteKeysAccessRequest, listKeysAccessRequest } from "../operations/key-requests.ts";
 import { redactPayload, hiddenText, maySeePayloads } from "../operations/payload-permissions.ts";
 import type { WithPayload } from "../operations/payload-permissions.ts";
-import type { Users } from "../auth/users.ts";
+import type { UserStore } from "../auth/users.ts";
 import { createRescheduleChange } from "../events/event-queries.ts";
 import type { DeadLetter, Schedule } from "../events/events-api.ts";
 import type { MonitorDependencies } from "./budget.ts";
 import { checkTimeRange } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
-import { checkBulkTaskRequest, operationOfTaskAction } from "./bulk-task.ts";
+import { checkBulkTaskRequest, requiredOperationByTaskAction } from "./bulk-task.ts";
 import type { BulkTask, BulkTaskRequest, BulkTaskRow } from "./bulk-task.ts";
 import type { BulkTaskRunner } from "./bulk-task-runner.ts";
 import { listAuditLog } from "./list-audit-log.ts";
 import type { AuditLogPage, AuditLogQuery } from "./list-audit-log.ts";
 import { listKeys } from "./list-keys.ts";
 import type { KeysPage, KeysQuery } from "./list-keys.ts";
-import type { RateHistory, RateHistoryDependencies } from "./rate-history.ts";
-import { readRates } from "./read-rates.ts";
-import type { EventRates, RatesQuery } from "./read-rates.ts";
+import type { EventRateRecorder, EventRateRecorderDependencies } from "./rate-history.ts";
+import { readEventRates } from "./read-rates.ts";
+import type { EventRates, EventRatesQuery } from "./read-rates.ts";
 import type {
   ListedSchedule,
   ScheduleRunsQuery,
@@ -35,12 +35,16 @@ import type {
   SchedulesPage,
   SchedulesQuery,
 } from "./schedule-lists.ts";
-import type { DeadLetterSearch } from "./search-dead-letters.ts";
+import type { DeadLetterSearchQuery } from "./search-dead-letters.ts";
 import type { FoundEvent, WithPayloadSize, SearchPage, SearchQuery } from "./search-events.ts";
 import type { GroupStatus, TopicStatus } from "./topic-status.ts";
-import type { Timelines } from "./timelines.ts";
-import type { DeadLetterErrors, EventDetails, TopicReads } from "./topic-reads.ts";
-import type { MonitorViewer } from "./viewer.ts";
+import type { TopicTimelinesResult } from "./timelines.ts";
+import type {
+  DeadLetterErrors,
+  EventStateAndHistory,
+  TopicMonitoringReader,
+} from "./topic-reads.ts";
+import type { MonitorAccessFilter } from "./viewer.ts";
 
 /**
  * How long startTask() waits. Most tasks finish in this time, so the response reports them as done.
@@ -51,11 +55,11 @@ const INTERVAL_MS_USUAL = 10_000;
 
 /** The state shared by the monitors of all viewers. */
 export interface SharedMonitorState
-  extends MonitorDependencies, Pick<RateHistoryDependencies, "series"> {
-  readonly reads: () => TopicReads;
+  extends MonitorDependencies, Pick<EventRateRecorderDependencies, "series"> {
+  readonly reads: () => TopicMonitoringReader;
   readonly tasks: BulkTaskRunner;
-  readonly rates: RateHistory;
-  readonly users: Users;
+  readonly rates: EventRateRecorder;
+  readonly users: UserStore;
 }
 
 export interface TimelineQuery extends TimeAxis {
@@ -65,11 +69,11 @@ export interface TimelineQuery extends TimeAxis {
   readonly after?: string | undefined;
 }
 
-export class Monitor {
+export class MonitoringSession {
   readonly #parts: SharedMonitorState;
-  readonly #viewer: MonitorViewer;
+  readonly #viewer: MonitorAccessFilter;
 
-  constructor(parts: SharedMonitorState, viewer: MonitorViewer) {
+  constructor(parts: SharedMonitorState, viewer: MonitorAccessFilter) {
     this.#parts = parts;
     this.#viewer = viewer;
   }
@@ -83,13 +87,13 @@ export class Monitor {
   groups(
     names: readonly { readonly topic: string; readonly group: string }[],
   ): Promise<readonly (GroupStatus | undefined)[]> {
-    const places = names.map(({ topic, group }) => ({ topicId: this.#idOf(topic), group }));
-    return this.#parts.reads().groups(places);
+    const groupRefs = names.map(({ topic, group }) => ({ topicId: this.#idOf(topic), group }));
+    return this.#parts.reads().groups(groupRefs);
   }
 
   async timeline(
     query: TimelineQuery,
-  ): Promise<Timelines & { readonly next?: string | undefined }> {
+  ): Promise<TopicTimelinesResult & { readonly next?: string | undefined }> {
     const { after = "", limit } = query;
     const topics = this.#topicsOf("listPartitions", query).filter(({ name }) => name > after);
     const read = await this.#parts.reads().timeline(topicIdsOf(topics.slice(0, limit)), query);
@@ -104,7 +108,7 @@ export class Monitor {
   }
 
   /** Returns an event's current state and history, or undefined if the id is unknown. */
-  async eventDetails(topicName: string, id: string): Promise<EventDetails | undefined> {
+  async eventDetails(topicName: string, id: string): Promise<EventStateAndHistory | undefined> {
     this.#viewer.require("get", topicName);
     checkWellFormedUnicode("Event id", id);
     const life = await this.#parts.reads().life(this.#idOf(topicName), id);
@@ -126,7 +130,9 @@ export class Monitor {
     return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
   }
 
-  async deadLetters(query: DeadLetterSearch): Promise<SearchPage<WithPayloadSize<DeadLetter>>> {
+  async deadLetters(
+    query: DeadLetterSearchQuery,
+  ): Promise<SearchPage<WithPayloadSize<DeadLetter>>> {
     const topics = this.#topicsOf("listDeadLetters", query);
     const filter = this.#allowedFilter("listDeadLetters", topics, query);
     const { places: _, ...page } = await this.#parts
@@ -140,13 +146,13 @@ export class Monitor {
     return this.#durable(await this.#parts.reads().deadErrors(topicIdsOf(topics), query));
   }
 
-  async rates(query: RatesQuery): Promise<EventRates> {
+  async rates(query: EventRatesQuery): Promise<EventRates> {
     await this.#parts
       .reads()
       .checkGroup(topicIdsOf(this.#topicsOf("listPartitions", query)), query);
     const { series, clock, rates } = this.#parts;
     const intervalMs = rates.intervalMs || INTERVAL_MS_USUAL;
-    return readRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
+    return readEventRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
   }
 
   async schedules(query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>> {
@@ -221,7 +227,8 @@ export class Monitor {
 
   #requireAction({ action, filter: { topic, prefix = "" } }: BulkTaskRequest): void {
     const viewer = this.#viewer;
-    if (action !== "delete-keys") return viewer.require(operationOfTaskAction[action], topic);
+    if (action !== "delete-keys")
+      return viewer.require(requiredOperationByTaskAction[action], topic);
     viewer.requireAccess(deleteKeysAccessRequest(prefix, viewer.namespace));
     viewer.requireAccess(listKeysAccessRequest(viewer.namespace));
   }
@@ -280,7 +287,7 @@ export class Monitor {
   }
 
   #topicsOf(
-    operation: Parameters<MonitorViewer["require"]>[0],
+    operation: Parameters<MonitorAccessFilter["require"]>[0],
     filter: Pick<EventFilter, "topic" | "from" | "to">,
   ) {
     this.#viewer.require(operation, filter.topic);

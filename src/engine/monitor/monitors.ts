@@ -1,43 +1,46 @@
 /**
- * Owns the monitor's shared state and background work, and creates a Monitor per viewer
+ * Owns the monitor's shared state and background work, and creates a MonitoringSession per viewer
  * (monitor.ts).
  */
-import type { Account, Users } from "../auth/users.ts";
+import type { Account, UserStore } from "../auth/users.ts";
 import { BulkTaskRunner } from "./bulk-task-runner.ts";
 import type { BulkTaskRunnerDependencies } from "./bulk-task-runner.ts";
-import { Monitor } from "./monitor.ts";
+import { MonitoringSession } from "./monitor.ts";
 import type { SharedMonitorState } from "./monitor.ts";
-import { RateHistory } from "./rate-history.ts";
-import type { RateHistoryDependencies } from "./rate-history.ts";
-import { LocalTopicReads } from "./topic-reads.ts";
-import type { RemoteMonitorCalls, TopicReads } from "./topic-reads.ts";
-import { MonitorViewer } from "./viewer.ts";
+import { EventRateRecorder } from "./rate-history.ts";
+import type { EventRateRecorderDependencies } from "./rate-history.ts";
+import { LocalTopicMonitoringReader } from "./topic-reads.ts";
+import type { RemoteMonitorCalls, TopicMonitoringReader } from "./topic-reads.ts";
+import { MonitorAccessFilter } from "./viewer.ts";
 
 export interface MonitorServiceDependencies
-  extends BulkTaskRunnerDependencies, RateHistoryDependencies {
-  readonly users: Users;
+  extends BulkTaskRunnerDependencies, EventRateRecorderDependencies {
+  readonly users: UserStore;
   /** Returns a namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
 }
 
 export class MonitorService {
   /** Reads the topics of the local shard. */
-  readonly local: LocalTopicReads;
+  readonly local: LocalTopicMonitoringReader;
   readonly #parts: MonitorServiceDependencies;
   readonly #shared: SharedMonitorState;
-  #sharded: (TopicReads & RemoteMonitorCalls) | undefined;
+  #sharded: (TopicMonitoringReader & RemoteMonitorCalls) | undefined;
 
   constructor(parts: MonitorServiceDependencies) {
     const tasks = new BulkTaskRunner({ ...parts, awayStep: (task) => this.#sharded?.step(task) });
-    const rates = new RateHistory({ ...parts, awayPoints: (time) => this.#sharded?.points(time) });
-    this.local = new LocalTopicReads(parts, rates);
+    const rates = new EventRateRecorder({
+      ...parts,
+      awayPoints: (time) => this.#sharded?.points(time),
+    });
+    this.local = new LocalTopicMonitoringReader(parts, rates);
     parts.shard.attach(tasks);
     this.#parts = parts;
     this.#shared = { ...parts, tasks, rates, reads: () => this.#sharded ?? this.local };
   }
 
   /** Routes all further reads through `reads`, because topics may now be on other shards. */
-  useShardedReads(reads: TopicReads & RemoteMonitorCalls): void {
+  useShardedReads(reads: TopicMonitoringReader & RemoteMonitorCalls): void {
     this.#sharded = reads;
   }
 
@@ -52,10 +55,13 @@ export class MonitorService {
   }
 
   /** Returns a monitor for a namespace, restricted to the account's permissions. */
-  of(namespace: string, account?: Account): Monitor {
+  of(namespace: string, account?: Account): MonitoringSession {
     const namespaceId = (): number => this.#parts.namespaceId(namespace);
     const { model } = this.#parts;
-    return new Monitor(this.#shared, new MonitorViewer({ model, namespace, namespaceId, account }));
+    return new MonitoringSession(
+      this.#shared,
+      new MonitorAccessFilter({ model, namespace, namespaceId, account }),
+    );
   }
 
   async close(): Promise<void> {

@@ -2,14 +2,14 @@
 import { KEY_U48_MAX } from "../../base/key.ts";
 import { throwInvalidPageToken } from "../common/page.ts";
 
-export function encodePageToken(place: unknown): string {
-  return Buffer.from(JSON.stringify(place)).toString("base64url");
+export function encodePageToken(position: unknown): string {
+  return Buffer.from(JSON.stringify(position)).toString("base64url");
 }
 
 /** Decodes a token. Throws INVALID_ARGUMENT if it is malformed or fails the given type guard. */
 export function decodePageToken<Place>(
   token: string,
-  isPlace: (value: unknown) => value is Place,
+  isPosition: (value: unknown) => value is Place,
 ): Place {
   let value: unknown;
   try {
@@ -17,7 +17,7 @@ export function decodePageToken<Place>(
   } catch {
     throwInvalidPageToken(token);
   }
-  return isPlace(value) ? value : throwInvalidPageToken(token);
+  return isPosition(value) ? value : throwInvalidPageToken(token);
 }
 
 /** Returns true if `value` is an array of integers, each between 0 and its entry in `maxima`. */

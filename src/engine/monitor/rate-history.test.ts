@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
-import { POINTS_PER_INTERVAL_MAX } from "./rate-history.ts";
+import { RATE_POINTS_PER_INTERVAL_MAX } from "./rate-history.ts";
 
 test("rates without a topic are the sum over the namespace, of any number of topics", async (t) => {
   const db = await EngineFixture.start(t);
   const { engine } = db;
   await engine.namespaces.create("other");
-  const groups = Array.from({ length: POINTS_PER_INTERVAL_MAX }, (_, at) => `g${at}`);
+  const groups = Array.from({ length: RATE_POINTS_PER_INTERVAL_MAX }, (_, at) => `g${at}`);
   await db.publish("first", T0);
   await Promise.all(groups.map((group) => db.events.createGroup(group, "t")));
   engine.monitors.recordRates(10_000);

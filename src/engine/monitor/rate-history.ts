@@ -7,31 +7,31 @@
  *                                           waiting, retrying, out, dead; age (seconds)
  *
  * A point's time is the start of its interval. Points whose fields are all 0 are skipped, so a
- * server without events writes nothing. Beyond POINTS_PER_INTERVAL_MAX, the remaining topics of
- * each namespace are summed into points without topic and group tags.
+ * server without events writes nothing. Beyond RATE_POINTS_PER_INTERVAL_MAX, the remaining topics
+ * of each namespace are summed into points without topic and group tags.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import type { Point } from "../series/results/point-lines.ts";
 import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorDependencies } from "./budget.ts";
 import { groupStatus } from "./topic-status.ts";
-import { sharedGroups } from "./viewer.ts";
+import { nonPrivateGroupsOfTopic } from "./viewer.ts";
 
-const KEPT = "7d";
+const RETENTION = "7d";
 /** The maximum number of individual points per interval. The oldest topics get them first. */
-export const POINTS_PER_INTERVAL_MAX = 2000;
+export const RATE_POINTS_PER_INTERVAL_MAX = 2000;
 
-export interface RateHistoryDependencies extends MonitorDependencies {
+export interface EventRateRecorderDependencies extends MonitorDependencies {
   readonly series: (database: string) => SeriesApi;
   /** Returns a namespace's name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
-  readonly warnings: ThrottledWarnings;
+  readonly warnings: WarningThrottle;
   /** Fetches the points for topics on other shards. */
   readonly awayPoints?: (time: number) => Promise<readonly StatisticsPoint[]> | undefined;
 }
@@ -45,17 +45,17 @@ export interface StatisticsPoint {
   readonly time: number;
 }
 
-export class RateHistory {
+export class EventRateRecorder {
   /** The recording interval, or 0 if recording is off. */
   intervalMs = 0;
-  readonly #parts: RateHistoryDependencies;
+  readonly #parts: EventRateRecorderDependencies;
   /** The cumulative totals at the start of the current interval. */
   readonly #totals = new WeakMap<Topic | Group, Totals>();
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #lastTime = 0;
 
-  constructor(parts: RateHistoryDependencies) {
+  constructor(parts: EventRateRecorderDependencies) {
     this.#parts = parts;
   }
 
@@ -66,7 +66,8 @@ export class RateHistory {
     if (intervalMs === 0) return;
     for (const topic of model.catalog.topics()) {
       this.#totals.set(topic, totalsOf(topic));
-      for (const group of sharedGroups(model, topic)) this.#totals.set(group, { ...group.totals });
+      for (const group of nonPrivateGroupsOfTopic(model, topic))
+        this.#totals.set(group, { ...group.totals });
     }
     this.#wait();
   }
@@ -103,8 +104,8 @@ export class RateHistory {
     const rests = new Map<string, StatisticsPoint>();
     for (const topic of Array.from(this.#parts.model.catalog.topics())) {
       const own = this.#pointsOf(topic, time);
-      if (points.length < POINTS_PER_INTERVAL_MAX) points.push(...own);
-      else for (const each of own) add(rests, ofNamespace(each));
+      if (points.length < RATE_POINTS_PER_INTERVAL_MAX) points.push(...own);
+      else for (const each of own) add(rests, toNamespacePoint(each));
       await budget.mayContinue();
     }
     return [...points, ...rests.values()];
@@ -125,7 +126,7 @@ export class RateHistory {
     await database.write(points).catch(async (error: unknown) => {
       if (!isCronosError(error, "NOT_FOUND")) throw error;
       await database.query(
-        `CREATE DATABASE ${serverStatsDatabaseName} WITH DURATION ${KEPT} NAME week`,
+        `CREATE DATABASE ${serverStatsDatabaseName} WITH DURATION ${RETENTION} NAME week`,
       );
       await database.write(points);
     });
@@ -142,7 +143,7 @@ export class RateHistory {
     const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
     if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
     const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
-    const groups = sharedGroups(model, topic).map((group) => {
+    const groups = nonPrivateGroupsOfTopic(model, topic).map((group) => {
       const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStatus(this.#parts, group);
       const age = Math.max(0, clock.now() - (oldestDueAt ?? Infinity)) / 1000;
       const fields = { ...this.#growth(group, totals), waiting, retrying, out, dead, age };
@@ -162,7 +163,7 @@ export class RateHistory {
   }
 }
 
-function ofNamespace(point: StatisticsPoint): StatisticsPoint {
+function toNamespacePoint(point: StatisticsPoint): StatisticsPoint {
   return { ...point, tags: { namespace: point.tags.namespace } };
 }
 

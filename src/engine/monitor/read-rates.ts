@@ -5,21 +5,23 @@ import { isCronosError } from "../../base/errors.ts";
 import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { toTagValue } from "./rate-history.ts";
-import type { MonitorViewer } from "./viewer.ts";
+import type { MonitorAccessFilter } from "./viewer.ts";
 
 /**
  * Each measurement's fields: `counts` accumulate over an interval, and `levels` are sampled at its
  * end.
  */
-const recorded = {
+const fieldsByMeasurement = {
   topics: { counts: ["published", "fired"], levels: ["pending"] },
   lag: { counts: ["acknowledged", "failed", "died"], levels: ["waiting", "out", "dead", "age"] },
 } as const;
 
-type Measurement = keyof typeof recorded;
-export type RateName = (typeof recorded)[Measurement]["counts" | "levels"][number];
+type Measurement = keyof typeof fieldsByMeasurement;
+export type EventMetricName = (typeof fieldsByMeasurement)[Measurement][
+  | "counts"
+  | "levels"][number];
 
-export interface RatesQuery {
+export interface EventRatesQuery {
   readonly topic?: string | undefined;
   readonly group?: string | undefined;
   readonly from: number;
@@ -29,31 +31,31 @@ export interface RatesQuery {
 }
 
 /** One value per bin for each field. Counts are per second, and levels are the bin's maximum. */
-export type EventRates = Readonly<Record<RateName, readonly number[]>> & {
+export type EventRates = Readonly<Record<EventMetricName, readonly number[]>> & {
   /** The start of the first bin. Every bin consists of whole, completed recording intervals. */
   readonly from: number;
   readonly stepMs: number;
 };
 
-export interface RatesSource {
+export interface EventRatesDependencies {
   readonly series: (database: string) => SeriesApi;
   readonly intervalMs: number;
   readonly now: number;
 }
 
-export async function readRates(
-  source: RatesSource,
-  viewer: MonitorViewer,
-  query: RatesQuery,
+export async function readEventRates(
+  source: EventRatesDependencies,
+  viewer: MonitorAccessFilter,
+  query: EventRatesQuery,
 ): Promise<EventRates> {
   const { intervalMs, now } = source;
   const to = Math.floor(Math.min(query.to, now) / intervalMs) * intervalMs;
   const stepMs = Math.max(1, Math.ceil((to - query.from) / query.bins / intervalMs)) * intervalMs;
   const bins = Math.max(1, Math.ceil((to - query.from) / stepMs));
   const from = to - bins * stepMs;
-  const sums = new Map<RateName, number[]>();
+  const sums = new Map<EventMetricName, number[]>();
   for (const measurement of ["topics", "lag"] as const) {
-    const { counts, levels } = recorded[measurement];
+    const { counts, levels } = fieldsByMeasurement[measurement];
     for (const name of [...counts, ...levels])
       sums.set(
         name,
@@ -79,18 +81,18 @@ export async function readRates(
       }
     }
   }
-  return { from, stepMs, ...(Object.fromEntries(sums) as Record<RateName, number[]>) };
+  return { from, stepMs, ...(Object.fromEntries(sums) as Record<EventMetricName, number[]>) };
 }
 
-interface MeasurementQuery extends RatesQuery {
+interface MeasurementQuery extends EventRatesQuery {
   readonly measurement: Measurement;
-  readonly viewer: MonitorViewer;
+  readonly viewer: MonitorAccessFilter;
   readonly stepMs: number;
 }
 
-async function queryMeasurement({ series }: RatesSource, question: MeasurementQuery) {
+async function queryMeasurement({ series }: EventRatesDependencies, question: MeasurementQuery) {
   const { measurement, viewer, topic, from, to, stepMs } = question;
-  const { counts, levels } = recorded[measurement];
+  const { counts, levels } = fieldsByMeasurement[measurement];
   const group = measurement === "lag" ? question.group : undefined;
   const columns = [
     ...counts.map((name) => `sum("${name}") AS "${name}"`),
@@ -107,7 +109,7 @@ async function queryMeasurement({ series }: RatesSource, question: MeasurementQu
     topic: toTagValue(topic ?? ""),
     group: toTagValue(group ?? ""),
   };
-  type Row = Readonly<Partial<Record<RateName, number | null>>> & { readonly time: number };
+  type Row = Readonly<Partial<Record<EventMetricName, number | null>>> & { readonly time: number };
   return series(serverStatsDatabaseName)
     .query<Row>(text, { params })
     .catch((error: unknown) => {

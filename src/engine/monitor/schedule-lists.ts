@@ -60,9 +60,9 @@ export function listSchedules(
   topics: readonly Topic[],
   query: SchedulesQuery,
 ): Promise<SchedulesPage<ListedSchedule>> {
-  const room = new PageByteBudget();
+  const byteBudget = new PageByteBudget();
   return pageOf(parts, { topics, query }, (schedule, key) => {
-    const fits = room.take(eventResponseBytes({ ...schedule, id: schedule.name }));
+    const fits = byteBudget.take(eventResponseBytes({ ...schedule, id: schedule.name }));
     return fits ? withLastRun(parts.shard.tip, schedule, key) : undefined;
   });
 }

@@ -21,7 +21,7 @@ import type { WithPayloadSize, PageQuery, SearchPage } from "./search-events.ts"
 
 const ERRORS_MAX = 1000;
 
-export interface DeadLetterSearch extends Omit<EventFilter, "states">, PageQuery {
+export interface DeadLetterSearchQuery extends Omit<EventFilter, "states">, PageQuery {
   readonly order?: "oldest" | "newest" | undefined;
 }
 
@@ -44,17 +44,17 @@ export interface DeadLetterPage extends SearchPage<WithPayloadSize<DeadLetter>> 
 export async function searchDeadLetters(
   parts: MonitorDependencies,
   groups: readonly Group[],
-  query: DeadLetterSearch,
+  query: DeadLetterSearchQuery,
 ): Promise<DeadLetterPage> {
   requireDeadLettersIndexed(groups);
   const scan = buildDeadLetterScan(groups, query, query.order !== "oldest");
   const page = new SearchPageBuilder<DeadLetter>(query);
-  const places: DeadLetterCursor[] = [];
+  const cursors: DeadLetterCursor[] = [];
   const take = (found: DeadLetterMatch): boolean => {
     const { failed, group, partition, offset } = found;
     const textBytes = Buffer.byteLength(failed.error) + Buffer.byteLength(failed.stack ?? "");
     if (!page.add(deadLetterOf(found), textBytes)) return false;
-    return places.push([failed.deadAt, group.id, partition, offset]) > 0;
+    return cursors.push([failed.deadAt, group.id, partition, offset]) > 0;
   };
   const budget = new TimeBudget(parts);
   let cursor =
@@ -64,10 +64,16 @@ export async function searchDeadLetters(
     const slice = scanDeadLetterSlice(parts.shard.tip, scan, { cursor, take });
     scanned += slice.scanned;
     cursor = slice.next;
-    if (slice.isOver) return { items: page.items, places, scanned, complete: true };
+    if (slice.isOver) return { items: page.items, places: cursors, scanned, complete: true };
     const complete = page.isFull || page.hasLimit;
     if (complete || !(await budget.mayContinue())) {
-      return { items: page.items, places, next: encodePageToken(cursor), scanned, complete };
+      return {
+        items: page.items,
+        places: cursors,
+        next: encodePageToken(cursor),
+        scanned,
+        complete,
+      };
     }
   }
 }

@@ -48,18 +48,18 @@ export interface SearchPage<Item> extends Page<Item> {
 /** An event whose payload may be truncated. `payloadBytes` is its full length. */
 export type WithPayloadSize<Event> = Event & { readonly payloadBytes: number };
 
-interface Stated extends StoredEvent {
+interface EventWithState extends StoredEvent {
   readonly state: EventState;
   readonly dueAt: number;
 }
 
-export type FoundEvent = WithPayloadSize<Stated>;
+export type FoundEvent = WithPayloadSize<EventWithState>;
 
 /** Collects the items of a page up to its count and size limits. */
 export class SearchPageBuilder<Event extends StoredEvent> {
   readonly items: WithPayloadSize<Event>[] = [];
   isFull = false;
-  readonly #room = new PageByteBudget();
+  readonly #byteBudget = new PageByteBudget();
   readonly #limit: number;
   readonly #payloadBytesMax: number;
 
@@ -74,7 +74,8 @@ export class SearchPageBuilder<Event extends StoredEvent> {
     const payload = Buffer.from(event.payload.subarray(0, this.#payloadBytesMax));
     const item = { ...event, payload, payloadBytes: event.payload.length };
     const isTaken =
-      this.items.length < this.#limit && this.#room.take(eventResponseBytes(item) + moreBytes);
+      this.items.length < this.#limit &&
+      this.#byteBudget.take(eventResponseBytes(item) + moreBytes);
     if (isTaken) this.items.push(item);
     else this.isFull = true;
     return isTaken;
@@ -91,16 +92,16 @@ type Position = readonly [topic: string, ...cursor: ScanCursor];
 export async function searchEvents(
   parts: MonitorDependencies,
   topics: readonly Topic[],
-  query: SearchQuery & { readonly onFound?: (behind: ScanCursor) => unknown },
+  query: SearchQuery & { readonly onFound?: (nextCursor: ScanCursor) => unknown },
 ): Promise<SearchPage<FoundEvent>> {
   const { shard, model } = parts;
-  const page = new SearchPageBuilder<Stated>(query);
+  const page = new SearchPageBuilder<EventWithState>(query);
   const [firstTopic, ...firstCursor] =
     query.after === undefined ? (["", 0] as const) : decodePageToken(query.after, isPosition);
   const budget = new TimeBudget(parts);
-  const take = (found: EventScanMatch, behind: ScanCursor): boolean => {
+  const take = (found: EventScanMatch, nextCursor: ScanCursor): boolean => {
     const isTaken = page.add(foundEvent(found));
-    if (isTaken) query.onFound?.(behind);
+    if (isTaken) query.onFound?.(nextCursor);
     return isTaken;
   };
   let scanned = 0;
@@ -154,8 +155,8 @@ export async function searchLocalPartitions(
     return { rank, token: encodePageToken([topic.name, ...cursor]) };
   };
   const [, ...next] = page.next === undefined ? [] : decodePageToken(page.next, isPosition);
-  const places = cursors.length === page.items.length ? cursors.map(ranked) : undefined;
-  return { ...page, places, end: next.length === 0 ? undefined : ranked(next) };
+  const positions = cursors.length === page.items.length ? cursors.map(ranked) : undefined;
+  return { ...page, places: positions, end: next.length === 0 ? undefined : ranked(next) };
 }
 
 /**
@@ -164,7 +165,10 @@ export async function searchLocalPartitions(
 function findByIndex(
   { shard: { tip, now }, model, clock }: MonitorDependencies,
   scan: EventScanQuery,
-  { id, page }: { readonly id: string | undefined; readonly page: SearchPageBuilder<Stated> },
+  {
+    id,
+    page,
+  }: { readonly id: string | undefined; readonly page: SearchPageBuilder<EventWithState> },
 ): EventScanSlice | false {
   if (id === undefined) return false;
   const { topic, groups, group, states, from, to, matches } = scan;
@@ -183,7 +187,7 @@ function findByIndex(
   return page.add({ ...found.event, state, dueAt: found.dueAt }) ? over : { scanned: 0, next: [0] };
 }
 
-function foundEvent({ event, state }: EventScanMatch): Stated {
+function foundEvent({ event, state }: EventScanMatch): EventWithState {
   const { bytes, start, end, partition, offset, createdAt, due } = event;
   const source = {
     bytes: bytes.subarray(start, end),

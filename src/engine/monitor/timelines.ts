@@ -8,13 +8,13 @@ import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { TimeBudget } from "./budget.ts";
-import type { MonitorDependencies, TallyReader } from "./budget.ts";
-import { sharedGroups } from "./viewer.ts";
+import type { MonitorDependencies, IncrementalCountRunner } from "./budget.ts";
+import { nonPrivateGroupsOfTopic } from "./viewer.ts";
 
 /** The time budget per request. Topics not reached within it go on the next page. */
 const REQUEST_MS_MAX = 1000;
 
-export interface Timelines {
+export interface TopicTimelinesResult {
   readonly now: number;
   readonly edges: readonly number[];
   readonly topics: readonly (TopicTimeline & { readonly topic: string })[];
@@ -24,10 +24,10 @@ export interface Timelines {
 
 export class TimelineReader {
   readonly #parts: MonitorDependencies;
-  readonly #tallies: TallyReader;
+  readonly #tallies: IncrementalCountRunner;
   #firedTimes = new WeakMap<Partition, FiredSequenceCache>();
 
-  constructor(parts: MonitorDependencies, tallies: TallyReader) {
+  constructor(parts: MonitorDependencies, tallies: IncrementalCountRunner) {
     this.#parts = parts;
     this.#tallies = tallies;
   }
@@ -40,21 +40,21 @@ export class TimelineReader {
   /**
    * Reads the timelines of as many topics as the budget allows. `at` overrides the axis's "now".
    */
-  async read(topics: readonly Topic[], axis: TimeAxis, at?: number): Promise<Timelines> {
+  async read(topics: readonly Topic[], axis: TimeAxis, at?: number): Promise<TopicTimelinesResult> {
     const { shard, clock, model } = this.#parts;
     const budget = new TimeBudget(this.#parts, REQUEST_MS_MAX);
-    const groups = topics.flatMap((topic) => sharedGroups(model, topic));
+    const groups = topics.flatMap((topic) => nonPrivateGroupsOfTopic(model, topic));
     const tallies = [...topics.flatMap(dueIndexTallies), ...groups.map(deadLetterTally)];
     const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#parts));
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);
-    const read: Timelines["topics"][number][] = [];
+    const read: TopicTimelinesResult["topics"][number][] = [];
     for (const topic of topics) {
       const sequences = new Map<number, readonly number[]>();
       for (const each of topic.partitions) {
         sequences.set(each.number, this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now));
       }
-      const source = { topic, groups: sharedGroups(model, topic), edges, sequences };
+      const source = { topic, groups: nonPrivateGroupsOfTopic(model, topic), edges, sequences };
       read.push({ topic: topic.name, ...timelineOf(shard.tip, source) });
       if (!(await budget.mayContinue())) break;
     }

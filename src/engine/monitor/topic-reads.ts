@@ -12,14 +12,14 @@ import type { TimedHistoryNote } from "../../models/events/topics/note.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Schedule } from "../events/events-api.ts";
-import { TimeBudget, TallyReader } from "./budget.ts";
+import { TimeBudget, IncrementalCountRunner } from "./budget.ts";
 import { matchingGroups } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import { storeTaskProgress } from "./bulk-task-progress.ts";
 import { planNextTaskStep } from "./bulk-task-step.ts";
 import type { BulkTaskStep, BulkTaskStepDependencies } from "./bulk-task-step.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
-import type { StatisticsPoint, RateHistory } from "./rate-history.ts";
+import type { StatisticsPoint, EventRateRecorder } from "./rate-history.ts";
 import { listScheduleRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
 import type {
   ListedSchedule,
@@ -32,15 +32,15 @@ import { summarizeDeadLetterErrors, searchDeadLetters } from "./search-dead-lett
 import type {
   DeadLetterErrorSummary,
   DeadLetterPage,
-  DeadLetterSearch,
+  DeadLetterSearchQuery,
 } from "./search-dead-letters.ts";
 import { searchEvents, searchLocalPartitions } from "./search-events.ts";
 import type { FoundEvent, ShardSearchPage, SearchPage, SearchQuery } from "./search-events.ts";
 import { groupStatus, topicStatus } from "./topic-status.ts";
 import type { GroupStatus, TopicStatus } from "./topic-status.ts";
 import { TimelineReader } from "./timelines.ts";
-import type { Timelines } from "./timelines.ts";
-import { sharedGroups } from "./viewer.ts";
+import type { TopicTimelinesResult } from "./timelines.ts";
+import { nonPrivateGroupsOfTopic } from "./viewer.ts";
 
 const HISTORY_NOTES_MAX = 200;
 
@@ -54,7 +54,7 @@ export interface GroupRef {
 
 export type TopicSchedule = readonly [topicId: number, schedule: Schedule];
 
-export interface EventDetails {
+export interface EventStateAndHistory {
   /** The event's current state, or undefined if it was cancelled or removed by retention. */
   readonly whereabouts: EventInspection | undefined;
   /** The event's history entries, oldest first. */
@@ -67,13 +67,13 @@ export interface DeadLetterErrors {
 }
 
 /** The monitor's reads of topics. Lists of topic ids must be sorted by topic name. */
-export interface TopicReads {
+export interface TopicMonitoringReader {
   topics(ids: TopicIds): Promise<readonly (TopicStatus | undefined)[]>;
-  groups(places: readonly GroupRef[]): Promise<readonly (GroupStatus | undefined)[]>;
-  timeline(ids: TopicIds, axis: TimeAxis, now?: number): Promise<Timelines>;
+  groups(groupRefs: readonly GroupRef[]): Promise<readonly (GroupStatus | undefined)[]>;
+  timeline(ids: TopicIds, axis: TimeAxis, now?: number): Promise<TopicTimelinesResult>;
   search(ids: TopicIds, query: SearchQuery): Promise<SearchPage<FoundEvent>>;
-  life(topicId: number, id: string): Promise<EventDetails | undefined>;
-  deadLetters(ids: TopicIds, query: DeadLetterSearch): Promise<DeadLetterPage>;
+  life(topicId: number, id: string): Promise<EventStateAndHistory | undefined>;
+  deadLetters(ids: TopicIds, query: DeadLetterSearchQuery): Promise<DeadLetterPage>;
   deadErrors(ids: TopicIds, filter: GroupFilter): Promise<DeadLetterErrors>;
   schedules(ids: TopicIds, query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>>;
   runs(ids: TopicIds, query: ScheduleRunsQuery): Promise<SchedulesPage<ScheduleRuns>>;
@@ -94,20 +94,20 @@ export interface RemoteMonitorCalls {
    * topic is local.
    */
   step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> | undefined;
-  /** Fetches the other shards' statistics for an interval. See RateHistory. */
+  /** Fetches the other shards' statistics for an interval. See EventRateRecorder. */
   points(time: number): Promise<readonly StatisticsPoint[]>;
 }
 
-export class LocalTopicReads implements TopicReads {
+export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   readonly #parts: BulkTaskStepDependencies;
-  readonly #rates: RateHistory;
-  readonly #tallies: TallyReader;
+  readonly #rates: EventRateRecorder;
+  readonly #tallies: IncrementalCountRunner;
   readonly #timelines: TimelineReader;
 
-  constructor(parts: BulkTaskStepDependencies, rates: RateHistory) {
+  constructor(parts: BulkTaskStepDependencies, rates: EventRateRecorder) {
     this.#parts = parts;
     this.#rates = rates;
-    this.#tallies = new TallyReader(parts);
+    this.#tallies = new IncrementalCountRunner(parts);
     this.#timelines = new TimelineReader(parts, this.#tallies);
     parts.shard.attach(this.#timelines);
   }
@@ -119,8 +119,8 @@ export class LocalTopicReads implements TopicReads {
     });
   }
 
-  groups(places: readonly GroupRef[]) {
-    return mapInTimeSlices(this.#parts, places, ({ topicId, group: name }) => {
+  groups(groupRefs: readonly GroupRef[]) {
+    return mapInTimeSlices(this.#parts, groupRefs, ({ topicId, group: name }) => {
       const [topic] = this.#find([topicId]);
       const group = topic && this.#parts.model.groups.of(topic).get(name);
       return group && groupStatus(this.#parts, group);
@@ -151,11 +151,11 @@ export class LocalTopicReads implements TopicReads {
     const { tip } = shard;
     // Fall back to the id index, because retention may have removed the event and left only its
     // dead letter.
-    const place =
+    const location =
       stored ?? findEventsById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
-    const groups = sharedGroups(model, topic);
+    const groups = nonPrivateGroupsOfTopic(model, topic);
     const found =
-      place && inspectStoredEvent(tip, place, { groups, open: model.dispatcher.open, clock });
+      location && inspectStoredEvent(tip, location, { groups, open: model.dispatcher.open, clock });
     const { rows, recentAcks } = model.history;
     const acks = found ? groups.flatMap((group) => recentAcks.find(group, found.event) ?? []) : [];
     const notes = [...rows.read(tip, topic, { id, limit: HISTORY_NOTES_MAX }), ...acks];
@@ -163,7 +163,7 @@ export class LocalTopicReads implements TopicReads {
     return { whereabouts: found, history: notes.sort((a, b) => a.time - b.time) };
   }
 
-  async deadLetters(ids: TopicIds, query: DeadLetterSearch) {
+  async deadLetters(ids: TopicIds, query: DeadLetterSearchQuery) {
     const groups = matchingGroups(this.#parts.model, this.#find(ids), query);
     return searchDeadLetters(this.#parts, groups, query);
   }

@@ -10,7 +10,7 @@ import {
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { MonitorDependencies } from "./budget.ts";
-import { sharedGroups } from "./viewer.ts";
+import { nonPrivateGroupsOfTopic } from "./viewer.ts";
 
 /** The maximum number of members listed per group. `memberCount` includes all members. */
 export const LISTED_MEMBERS_MAX = 100;
@@ -83,7 +83,9 @@ export function groupStatus({ shard: { tip } }: MonitorDependencies, group: Grou
 
 export function topicStatus(parts: MonitorDependencies, topic: Topic): TopicStatus {
   const { partitions } = topic;
-  const groups = sharedGroups(parts.model, topic).map((group) => groupStatus(parts, group));
+  const groups = nonPrivateGroupsOfTopic(parts.model, topic).map((group) =>
+    groupStatus(parts, group),
+  );
   const all: readonly Backlog[] =
     groups.length > 0 ? groups : [backlogWithoutGroups(parts.shard.tip, partitions)];
   const most = (name: "waiting" | "retrying" | "out"): number => {

@@ -16,7 +16,7 @@ import { maySeePayloads } from "../operations/payload-permissions.ts";
 import type { Account } from "../auth/users.ts";
 import type { EventsApi } from "../events/events-api.ts";
 
-export interface MonitorViewerDependencies {
+export interface MonitorAccessFilterDependencies {
   readonly model: EventsModel;
   readonly namespace: string;
   /** Returns the namespace's id, or throws NOT_FOUND. */
@@ -38,10 +38,10 @@ function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[
   return [byName.has(name) ? topic : { topic }];
 }
 
-export class MonitorViewer {
-  readonly #parts: MonitorViewerDependencies;
+export class MonitorAccessFilter {
+  readonly #parts: MonitorAccessFilterDependencies;
 
-  constructor(parts: MonitorViewerDependencies) {
+  constructor(parts: MonitorAccessFilterDependencies) {
     this.#parts = parts;
   }
 
@@ -116,7 +116,7 @@ export class MonitorViewer {
 }
 
 /** Returns a topic's non-private groups, oldest first. */
-export function sharedGroups({ groups }: EventsModel, topic: Topic): Group[] {
+export function nonPrivateGroupsOfTopic({ groups }: EventsModel, topic: Topic): Group[] {
   const all = Array.from(groups.of(topic).values());
   return all.filter(({ ephemeral }) => !ephemeral).sort((a, b) => a.id - b.id);
 }

@@ -9,14 +9,14 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageDamage } from "../../store/storage-damage.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/throttled-warnings.ts";
 import { describeRowInView } from "./row-names.ts";
 
 export class DamageReporter {
   /** The view used to look up names. It is set once the base tree is open. */
   view: ReadView | undefined;
   readonly #metrics: EngineMetrics;
-  readonly #warnings: ThrottledWarnings;
+  readonly #warnings: WarningThrottle;
   readonly #warn: (message: string) => void;
   /** The warnings buffered during startup, or undefined after startup. */
   #early: string[] | undefined = [];
@@ -32,7 +32,7 @@ export class DamageReporter {
       if (this.#early === undefined) this.#log(message, true);
       else this.#early.push(message);
     };
-    this.#warnings = new ThrottledWarnings({ clock: parts.clock, warn });
+    this.#warnings = new WarningThrottle({ clock: parts.clock, warn });
   }
 
   /** Logs the buffered warnings. Call this when startup has succeeded or failed. */
@@ -55,7 +55,7 @@ export class DamageReporter {
 
   #log(message: string, isOpen: boolean): void {
     const rest = isOpen ? "All other data is usable. " : "";
-    const way = "`cronosdb repair` restores it from the log or removes it";
-    this.#warn(`${message}. ${rest}${way}, when the database is stopped`);
+    const advice = "`cronosdb repair` restores it from the log or removes it";
+    this.#warn(`${message}. ${rest}${advice}, when the database is stopped`);
   }
 }

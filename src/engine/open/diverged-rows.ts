@@ -4,8 +4,8 @@
  */
 import { copyRows } from "../../cluster/copy-rows.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
-import { historyFile } from "../../cluster/history.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { newestRecordFile } from "../../cluster/history.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import { encodeRowPage } from "../../cluster/row-pages.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
@@ -24,11 +24,13 @@ export async function saveDivergedRows(
   const { disk, base, openStore } = parts;
   // Put the log's checksum in the directory name, since two diverged logs can end at the same
   // index.
-  const crc = ((await historyFile(disk, path).read())?.crc ?? 0).toString(16).padStart(8, "0");
+  const crc = ((await newestRecordFile(disk, path).read())?.crc ?? 0).toString(16).padStart(8, "0");
   const directory = `${path}/diverged-${base.appliedIndex}-${crc}`;
   await disk.makeDirectory(directory);
   await disk.syncDirectory(path);
-  await nodeFile(disk, directory).write({ log: (await nodeFile(disk, path).read())?.log ?? "" });
+  await nodeStateFile(disk, directory).write({
+    log: (await nodeStateFile(disk, path).read())?.log ?? "",
+  });
   const file = createRowCopyProgressFile(disk, directory);
   const copy = await openStore(`${directory}/store`);
   try {

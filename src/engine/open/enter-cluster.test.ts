@@ -4,14 +4,14 @@ import { SimulatedNode } from "../../../test/support/simulated-node.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { openReplica } from "../../shard/replica.ts";
 import { replay } from "../../shard/replay.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
-import { enterCluster } from "./enter-cluster.ts";
+import { prepareDirectoryForCluster } from "./enter-cluster.ts";
 import { detachNode, recordCleanShutdown } from "./leave-cluster.ts";
 
 const memtableBytesMax = 10_000;
@@ -28,7 +28,7 @@ class Cluster {
   async enter(node: SimulatedNode, logMadeAt = "today"): Promise<void> {
     const { clock, disk, random } = node;
     await disk.makeDirectory("data");
-    const entered = enterCluster("data", {
+    const entered = prepareDirectoryForCluster("data", {
       disk,
       clock,
       random,
@@ -75,7 +75,7 @@ async function countKeys(node: SimulatedNode, keys: readonly string[]): Promise<
   return values.filter((value) => value !== undefined).length;
 }
 
-test("enterCluster() loses nothing and resumes after a power failure at any point", async () => {
+test("prepareDirectoryForCluster() loses nothing and resumes after a power failure at any point", async () => {
   let powerCuts = 0;
   for (let changes = 0, isWhole = false; !isWhole; changes++) {
     const cluster = new Cluster();
@@ -133,21 +133,21 @@ async function leave(node: SimulatedNode): Promise<void> {
   }
 }
 
-test("enterCluster() refuses rows of another log, unless there are none", async () => {
+test("prepareDirectoryForCluster() refuses rows of another log, unless there are none", async () => {
   const cluster = new Cluster();
   const node = new SimulatedNode(1);
   await cluster.enter(node, "yesterday");
   await cluster.enter(node);
-  assert.deepEqual(await nodeFile(node.disk, "data").read(), { log: "today" });
+  assert.deepEqual(await nodeStateFile(node.disk, "data").read(), { log: "today" });
   const other = new SimulatedNode(3);
   await write(other, ["k"]);
   other.die("kill");
   await cluster.enter(other);
   await assert.rejects(cluster.enter(other, "tomorrow"), hasCode("INVALID_ARGUMENT"));
-  assert.deepEqual(await nodeFile(other.disk, "data").read(), { log: "today" });
+  assert.deepEqual(await nodeStateFile(other.disk, "data").read(), { log: "today" });
 });
 
-test("enterCluster() rejects a database whose log is missing, but not an older node", async () => {
+test("prepareDirectoryForCluster() rejects a database whose log is missing, but not an older node", async () => {
   const node = new SimulatedNode(4);
   await write(node, ["k"]);
   node.die("kill");

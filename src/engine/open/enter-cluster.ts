@@ -9,11 +9,11 @@
  * A move goes: log ──> rows on disk ──> log in the stream ──> file `node` ──> log removed. Until
  * the last step the directory can still be opened standalone, and every step is safe to repeat.
  */
-import { historyFile } from "../../cluster/history.ts";
+import { newestRecordFile } from "../../cluster/history.ts";
 import { LeaderLease } from "../../cluster/leader-lease.ts";
 import { moveLogToCluster } from "../../cluster/move-log.ts";
 import type { MoveLogOptions } from "../../cluster/move-log.ts";
-import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
+import { isSameStreamCreationTime, nodeStateFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -36,7 +36,7 @@ import { readShardIdentity } from "../layout/rows.ts";
 const LEASE_TIMEOUT_MS = 30_000;
 const LEASE_RETRY_MS = 250;
 
-export interface EnterClusterOptions extends Omit<MoveLogOptions, "own" | "stream"> {
+export interface PrepareForClusterOptions extends Omit<MoveLogOptions, "own" | "stream"> {
   readonly disk: Disk;
   readonly base: BaseTree;
   readonly memtableBytesMax: number;
@@ -51,12 +51,15 @@ export interface EnterClusterOptions extends Omit<MoveLogOptions, "own" | "strea
  * The caller must hold the lock on `path`. Throws INVALID_ARGUMENT if the directory contains a
  * different database than the cluster.
  */
-export async function enterCluster(path: string, options: EnterClusterOptions): Promise<void> {
+export async function prepareDirectoryForCluster(
+  path: string,
+  options: PrepareForClusterOptions,
+): Promise<void> {
   const { disk, base, logMadeAt, info } = options;
-  const file = nodeFile(disk, path);
+  const file = nodeStateFile(disk, path);
   if ((await findLogDirectory(disk, path)) === undefined) {
     const before = await file.read();
-    const isOtherLog = before !== undefined && !isSameLog(before.log, logMadeAt);
+    const isOtherLog = before !== undefined && !isSameStreamCreationTime(before.log, logMadeAt);
     if (base.appliedIndex > 0 && (isOtherLog || (await isOtherDatabase(options)))) {
       throw otherLogError(path, options.log.name);
     }
@@ -89,7 +92,7 @@ export function databaseIdOf(rows: ReadView, shard: number): string | undefined 
 }
 
 /** Compares database ids, because two clusters' streams can have the same creation time. */
-async function isOtherDatabase(options: EnterClusterOptions): Promise<boolean> {
+async function isOtherDatabase(options: PrepareForClusterOptions): Promise<boolean> {
   const own = options.databaseId?.();
   if (own === undefined) return false;
   const lease = new LeaderLease({ ...options, stream: options.leases });
@@ -109,9 +112,9 @@ async function isOtherDatabase(options: EnterClusterOptions): Promise<boolean> {
 async function completeHistory(
   path: string,
   stopped: ShutdownPosition | undefined,
-  { disk, base }: EnterClusterOptions,
+  { disk, base }: PrepareForClusterOptions,
 ): Promise<void> {
-  const file = historyFile(disk, path);
+  const file = newestRecordFile(disk, path);
   if (((await file.read())?.index ?? 0) >= base.appliedIndex) return;
   const { index, chain: crc = 0 } = stopped?.position ?? {};
   await (index === base.appliedIndex && crc !== 0 ? file.write({ index, crc }) : file.remove());
@@ -131,7 +134,7 @@ async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
 }
 
 /** Flushes the local log to the base tree and copies it to the stream. Returns its last index. */
-async function moveOwnLog(path: string, options: EnterClusterOptions): Promise<number> {
+async function moveOwnLog(path: string, options: PrepareForClusterOptions): Promise<number> {
   const { disk, base, memtableBytesMax, log: stream, info } = options;
   const directory = await openLogDirectory(disk, path);
   const own = await openSegmentLog(directory, options);
@@ -144,7 +147,7 @@ async function moveOwnLog(path: string, options: EnterClusterOptions): Promise<n
     await moveLogToCluster({ ...options, own, stream });
     await base.write([], own.head);
     const crc = await own.crcBefore(logIndex(own.head + 1));
-    await historyFile(disk, path).write({ index: own.head, crc });
+    await newestRecordFile(disk, path).write({ index: own.head, crc });
     return own.head;
   } finally {
     await own.close();

@@ -5,7 +5,7 @@ import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/s
 import { epoch, logIndex } from "../../base/ids.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { initialRowCopyProgress } from "../../cluster/copy-rows.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";
 import { openReplica } from "../../shard/replica.ts";
@@ -13,7 +13,7 @@ import type { BaseTree } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { detachNode, recordCleanShutdown } from "./leave-cluster.ts";
 import type { DetachOptions } from "./leave-cluster.ts";
-import { withRunFiles } from "./open-file-tree.ts";
+import { withSeriesRowsInRunFiles } from "./open-file-tree.ts";
 
 /** Sets up a node and its cluster's log, and captures the messages from detaching it. */
 class World {
@@ -60,7 +60,11 @@ class World {
 }
 
 function openStore({ disk, storage }: SimulatedNode): Promise<BaseTree> {
-  return withRunFiles(openMemoryTree(storage), { disk, directory: "data/store", warn: () => {} });
+  return withSeriesRowsInRunFiles(openMemoryTree(storage), {
+    disk,
+    directory: "data/store",
+    warn: () => {},
+  });
 }
 
 async function stoppedAt(world: World, index: number): Promise<void> {
@@ -94,7 +98,7 @@ test("detachNode() reads the rest of the log if it can connect", async () => {
   await world.lead(5);
   await stoppedAt(world, 3);
   // The node was restarted and then killed.
-  await nodeFile(world.node.disk, "data").write({ log: "today" });
+  await nodeStateFile(world.node.disk, "data").write({ log: "today" });
   await assert.rejects(world.detach(), /not shut down cleanly.*Add --cluster/);
   const other = async () => ({ ...world.connection, logMadeAt: "tomorrow" });
   await assert.rejects(world.detach({ connect: other }), /does not belong to/);
@@ -106,7 +110,7 @@ test("detachNode() refuses a node that was killed before it had written any rows
   const world = new World();
   await world.lead(5);
   await world.node.disk.makeDirectory("data");
-  await nodeFile(world.node.disk, "data").write({ log: "today" });
+  await nodeStateFile(world.node.disk, "data").write({ log: "today" });
   await assert.rejects(world.detach(), /not shut down cleanly: records after 0 /);
   await world.detach({ connect: async () => world.connection });
   assert.deepEqual(world.said, ["data is detached from its cluster, with all records up to 5"]);

@@ -11,9 +11,9 @@
  */
 import type { NodeConnection } from "../../cluster/connect-node.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
-import { NodeHistory, historyFile } from "../../cluster/history.ts";
-import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
-import type { NodeState, ShutdownPosition } from "../../cluster/node-file.ts";
+import { NewestRecordTracker, newestRecordFile } from "../../cluster/history.ts";
+import { isSameStreamCreationTime, nodeStateFile } from "../../cluster/node-file.ts";
+import type { StoredNodeState, ShutdownPosition } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { isDivergedHistoryError } from "../../log/jetstream/local-history.ts";
@@ -53,7 +53,7 @@ export async function recordCleanShutdown(
   await flush(clock, replica);
   const { log, logMadeAt } = connection;
   const stopped = await whereStopped(clock, log, replica.base.appliedIndex);
-  await nodeFile(disk, path).write({ log: logMadeAt, stopped });
+  await nodeStateFile(disk, path).write({ log: logMadeAt, stopped });
 }
 
 async function flush(clock: Clock, replica: Replica): Promise<void> {
@@ -72,8 +72,8 @@ async function whereStopped(
   log: LogConnection["log"],
   index: number,
 ): Promise<ShutdownPosition> {
-  const asked = positionInStream(log, clock, logIndex(index));
-  const found = await awaitWithTimeout(clock, POSITION_TIMEOUT_MS, asked).catch(() => undefined);
+  const request = positionInStream(log, clock, logIndex(index));
+  const found = await awaitWithTimeout(clock, POSITION_TIMEOUT_MS, request).catch(() => undefined);
   // If the record's position is unknown, use the current time for it. Log time must never decrease,
   // and no other upper bound is known.
   const unknown = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
@@ -96,7 +96,7 @@ export interface DetachOptions extends Omit<NodeDirectory, "path"> {
  */
 export async function detachNode(path: string, options: DetachOptions): Promise<void> {
   const { disk, warn, openStore } = options;
-  const file = nodeFile(disk, path);
+  const file = nodeStateFile(disk, path);
   if (!(await disk.exists(`${path}/node`))) return;
   const unlock = await explainDirectoryErrors(path, disk.lockDirectory(path, warn));
   try {
@@ -108,7 +108,7 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
       try {
         const stopped = await lastPosition(path, { ...options, base, state });
         if (storedShardCount(base) > 1) throw missingShardError(path, 1);
-        await beginLocalLog(path, stopped, options);
+        await startStandaloneLog(path, stopped, options);
       } finally {
         await base.close();
       }
@@ -120,7 +120,7 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
 }
 
 /** Starts a local log. After this the directory is standalone, even if its file `node` remains. */
-export async function beginLocalLog(
+export async function startStandaloneLog(
   path: string,
   { position, newest }: ShutdownPosition,
   { disk, random, info, warn }: Pick<DetachOptions, "disk" | "random" | "info" | "warn">,
@@ -132,7 +132,7 @@ export async function beginLocalLog(
 
 interface Found extends DetachOptions {
   readonly base: BaseTree;
-  readonly state: NodeState;
+  readonly state: StoredNodeState;
 }
 
 async function lastPosition(path: string, found: Found): Promise<ShutdownPosition> {
@@ -162,9 +162,9 @@ async function catchUp(
   { base, state, disk, clock, memtableBytesMax }: Found,
   { log: stream, logMadeAt }: LogConnection,
 ): Promise<ShutdownPosition> {
-  if (!isSameLog(logMadeAt, state.log)) throw logMismatchError(path);
+  if (!isSameStreamCreationTime(logMadeAt, state.log)) throw logMismatchError(path);
   const { newest } = await positionInStream(stream, clock, base.appliedIndex);
-  return applyLog(path, newest, { base, stream, disk, clock, memtableBytesMax });
+  return applyClusterLogUpTo(path, newest, { base, stream, disk, clock, memtableBytesMax });
 }
 
 export interface ApplyLogDependencies extends Pick<
@@ -178,14 +178,14 @@ export interface ApplyLogDependencies extends Pick<
 }
 
 /** Applies and flushes the records up to exactly index `to`. */
-export async function applyLog(
+export async function applyClusterLogUpTo(
   path: string,
   to: number,
   parts: ApplyLogDependencies,
 ): Promise<ShutdownPosition> {
   const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);
-  const history = await NodeHistory.open(historyFile(parts.disk, path), stream.name);
+  const history = await NewestRecordTracker.open(newestRecordFile(parts.disk, path), stream.name);
   const follower = new Follower({ replica, clock, history });
   const source = new StreamFollower({ stream, clock, history, from: logIndex(replica.index + 1) });
   try {
@@ -198,7 +198,7 @@ export async function applyLog(
     }
   } catch (error) {
     if (isDivergedHistoryError(error)) throw divergedError(path, error);
-    throw isCronosError(error, "OUT_OF_RANGE") ? nodeTooOldError(path, error) : error;
+    throw isCronosError(error, "OUT_OF_RANGE") ? nodeBehindTrimmedLogError(path, error) : error;
   } finally {
     source.close();
     await follower.close();
@@ -251,7 +251,7 @@ export function logMismatchError(path: string): CronosError {
   );
 }
 
-export function nodeTooOldError(path: string, cause?: unknown): CronosError {
+export function nodeBehindTrimmedLogError(path: string, cause?: unknown): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `The log of the cluster does not reach back to what is in ${path}. Start the node with ` +

@@ -4,48 +4,48 @@ import type { OpenOptions } from "./open.ts";
 import { defaultEngineSettings, fsyncModes } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import {
-  anyValue,
+  anyValueShape,
   checkShape,
   objectWithFields,
   functionShape,
-  object,
+  objectShape,
   oneOf,
   optional,
   orNull,
-  text,
+  textShape,
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
 
-const amount: Shape = {
+const amountShape: Shape = {
   expected: "an integer, 0 or more",
   accepts: (value) => Number.isSafeInteger(value) && Number(value) >= 0,
 };
-const others = { nodeId: optional(text), fsyncMode: optional(oneOf(fsyncModes)) };
+const others = { nodeId: optional(textShape), fsyncMode: optional(oneOf(fsyncModes)) };
 const names = Object.keys(defaultEngineSettings);
 /** All settings except those in `others` are non-negative integers. */
-const settingShapes = Object.fromEntries(names.map((name) => [name, optional(amount)]));
-const settings = objectWithFields<EngineSettings>({
+const settingShapes = Object.fromEntries(names.map((name) => [name, optional(amountShape)]));
+const settingsShape = objectWithFields<EngineSettings>({
   ...(settingShapes as FieldShapes<EngineSettings>),
   ...others,
 });
 
-const address = optional({ ...text, expected: '"host:port", or ":port" for loopback' });
-const listen = objectWithFields<ListenOptions>({
-  http: address,
-  grpc: address,
-  resp: address,
-  mongo: address,
+const addressShape = optional({ ...textShape, expected: '"host:port", or ":port" for loopback' });
+const listenShape = objectWithFields<ListenOptions>({
+  http: addressShape,
+  grpc: addressShape,
+  resp: addressShape,
+  mongo: addressShape,
   // Accept any value here, so that no error message shows the password. configFromListenOptions()
   // checks it.
-  password: anyValue,
+  password: anyValueShape,
   insecure: optional({ expected: "true or false", accepts: (value) => typeof value === "boolean" }),
 });
 
-const options = optional(
+const openOptionsShape = optional(
   objectWithFields<OpenOptions>({
-    listen: optional(listen),
-    settings: orNull(settings),
-    metrics: orNull(object),
+    listen: optional(listenShape),
+    settings: orNull(settingsShape),
+    metrics: orNull(objectShape),
     warn: orNull(functionShape),
     info: orNull(functionShape),
     sendPoints: orNull(functionShape),
@@ -54,6 +54,6 @@ const options = optional(
 );
 
 export function checkOpenArguments(path: unknown, given: unknown): void {
-  checkShape(text, path, "open() path");
-  checkShape(options, given, "open() options");
+  checkShape(textShape, path, "open() path");
+  checkShape(openOptionsShape, given, "open() options");
 }

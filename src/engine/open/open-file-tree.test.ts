@@ -6,12 +6,12 @@ import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
-import { openFileTree } from "./open-file-tree.ts";
+import { openOnDiskBaseTree } from "./open-file-tree.ts";
 
-test("openFileTree() keeps each window of blocks in files of its own", async (context) => {
+test("openOnDiskBaseTree() keeps each window of blocks in files of its own", async (context) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-tree-"));
   context.after(() => rm(directory, { recursive: true }));
-  const tree = await openFileTree(new RealDisk(), directory, { warn: assert.fail });
+  const tree = await openOnDiskBaseTree(new RealDisk(), directory, { warn: assert.fail });
   const value = Buffer.alloc(100);
   const windows = [1, 2, 3].map((hour) => `Sb${encodeKeyU32(7)}${encodeKeyU32(hour)}`);
   const keys = ["E1", ...windows.map((window) => `${window}${encodeKeyU32(1)}`), "Sc1", "Si\x01x"];

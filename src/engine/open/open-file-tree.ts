@@ -31,7 +31,7 @@ export interface TreeErrorCallbacks {
 }
 
 /** Opens the tree in `directory`, which must be locked by the caller. */
-export async function openFileTree(
+export async function openOnDiskBaseTree(
   disk: Disk,
   directory: string,
   { warn, nameDamage }: TreeErrorCallbacks,
@@ -41,7 +41,7 @@ export async function openFileTree(
   await disk.makeDirectory(directory);
   const main = openLmdbTree(directory, { nameDamage });
   try {
-    return await withRunFiles(main, { disk, directory, warn, nameDamage });
+    return await withSeriesRowsInRunFiles(main, { disk, directory, warn, nameDamage });
   } catch (error) {
     await main.close();
     throw error;
@@ -55,7 +55,7 @@ export interface RunFilesOptions extends TreeErrorCallbacks {
 }
 
 /** Returns a tree that routes time-series rows to run files and all other rows to `main`. */
-export async function withRunFiles(
+export async function withSeriesRowsInRunFiles(
   main: BaseTree,
   { disk, directory, warn, nameDamage }: RunFilesOptions,
 ): Promise<BaseTree> {

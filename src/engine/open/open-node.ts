@@ -16,20 +16,20 @@ import { connectWithRetries } from "../../cluster/connect-with-retries.ts";
 import type { NodeConnection, NodeConnectionOptions } from "../../cluster/connect-node.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
-import { historyFile } from "../../cluster/history.ts";
+import { newestRecordFile } from "../../cluster/history.ts";
 import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import type { ClusterNodeOptions, LeaderServices } from "../../cluster/node-options.ts";
-import type { NodeStream } from "../../cluster/node-stream.ts";
-import { NodeStreams } from "../../cluster/node-streams.ts";
+import type { InterNodeStream } from "../../cluster/node-stream.ts";
+import { InterNodeMultiplexer } from "../../cluster/node-streams.ts";
 import { BrokerFindingsReporter } from "../../cluster/report-findings.ts";
 import { rejectDuplicateNodeName } from "../../cluster/node-request.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { catchUpWithLeader } from "../../cluster/catch-up.ts";
-import { ReplicaProcess } from "../../cluster/replica-process.ts";
-import { peerName, shardCountOf } from "../../cluster/roster.ts";
+import { ReplicaPeerEndpoint } from "../../cluster/replica-process.ts";
+import { replicaPeerName, shardCountOf } from "../../cluster/roster.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { expectedNodes, verifyReplicas } from "../../cluster/verify-replicas.ts";
+import { nodesExpectedToHoldShard, verifyReplicas } from "../../cluster/verify-replicas.ts";
 import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
 import { ShutdownTimeout } from "../../cluster/shutdown-timeout.ts";
 import type { StreamAdmin } from "../../cluster/stream-reconciler.ts";
@@ -38,17 +38,17 @@ import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import type { FollowerRows } from "../../shard/follower-shard.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
-import { explainDirectoryErrors, diskSpaceOf } from "../common/data-directory.ts";
-import { SpillFiles } from "../common/spill-files.ts";
+import { explainDirectoryErrors, createDiskSpaceMeter } from "../common/data-directory.ts";
+import { SpillFileManager } from "../common/spill-files.ts";
 import { Engine } from "../engine.ts";
 import type { EngineDependencies } from "../engine.ts";
-import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
+import { databaseIdOf, prepareDirectoryForCluster } from "./enter-cluster.ts";
 import { recordCleanShutdown } from "./leave-cluster.ts";
-import { openFileTree } from "./open-file-tree.ts";
+import { openOnDiskBaseTree } from "./open-file-tree.ts";
 import { saveDivergedRows } from "./diverged-rows.ts";
 import type { DivergedRowsDependencies } from "./diverged-rows.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import { storeFileBlocks } from "../backup/store-blocks.ts";
+import { readStoreFileChunks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 
 /** The callbacks that the server supplies when it opens a node's engine. */
@@ -74,12 +74,12 @@ export interface OpenNodeOptions extends Pick<
   ) => Promise<LeaderServices>;
   /** True if this process runs one of a node's several shards. */
   readonly isShard?: boolean;
-  /** Called when this replica is no longer needed. See ReplicaProcessDependencies. */
+  /** Called when this replica is no longer needed. See ReplicaPeerEndpointDependencies. */
   readonly onSurplus?: () => void;
   /**
    * Accepts a client connection forwarded by another node. Returns false if no listener takes it.
    */
-  readonly onStream: (port: string, stream: NodeStream) => boolean;
+  readonly onStream: (port: string, stream: InterNodeStream) => boolean;
 }
 
 /** A running cluster node. */
@@ -103,7 +103,7 @@ export interface RunningClusterNode {
   /** Returns the current status of the NATS servers. Rejects if they do not respond. */
   report(): Promise<BrokerReport>;
   /** The shard's replica process. It is set only with the option `isShard`. */
-  readonly process: ReplicaProcess | undefined;
+  readonly process: ReplicaPeerEndpoint | undefined;
   /**
    * Returns a holdLog() for another shard, bound to one node that has it. Throws UNAVAILABLE if
    * there is no such node.
@@ -111,7 +111,7 @@ export interface RunningClusterNode {
   holdLogOf(shard: number): (after?: number) => Promise<LogRetentionHandle>;
   readonly streamAdmin: StreamAdmin;
   /** Connections to other nodes. */
-  readonly streams: NodeStreams;
+  readonly streams: InterNodeMultiplexer;
   /** Begins a graceful shutdown. See ClusterNode.retire(). */
   retire(): Promise<boolean>;
   /** Shuts down cleanly, so that another node can become the leader immediately. */
@@ -133,9 +133,9 @@ export async function openNode(
   };
   try {
     await refuseUnfinishedCopy(disk, path);
-    const spillFiles = await SpillFiles.open(path, { disk, settings, warn });
+    const spillFiles = await SpillFileManager.open(path, { disk, settings, warn });
     closers.push(() => spillFiles.close());
-    const openStore = (directory: string) => openFileTree(disk, directory, { warn });
+    const openStore = (directory: string) => openOnDiskBaseTree(disk, directory, { warn });
     const base = await openStore(`${path}/store`);
     closers.push(() => base.close());
     const connection = await connectWithRetries(() => connectNode(place, warn), options);
@@ -154,7 +154,7 @@ export async function openNode(
     const random = new RealRandom();
     const memtableBytesMax = settings.memtableBytes;
     const shard = Number(place.shard);
-    await enterCluster(path, {
+    await prepareDirectoryForCluster(path, {
       databaseId: () => databaseIdOf(base, shard),
       ...connection,
       disk,
@@ -166,9 +166,14 @@ export async function openNode(
       deadlines: options.deadlines,
       info: options.info ?? (() => {}),
     });
-    const streams = new NodeStreams({ ...options, ...connection, random, node: place.node });
+    const streams = new InterNodeMultiplexer({
+      ...options,
+      ...connection,
+      random,
+      node: place.node,
+    });
     closers.push(async () => streams.close());
-    const space = diskSpaceOf(disk, path, settings);
+    const space = createDiskSpaceMeter(disk, path, settings);
     const { follow: _, ...told } = options;
     const node = await ClusterNode.start({
       ...told,
@@ -201,7 +206,7 @@ function filesOf(
   const { disk } = parts;
   return {
     copyPlace: createRowCopyProgressFile(disk, path),
-    historyFile: historyFile(disk, path),
+    historyFile: newestRecordFile(disk, path),
     setAside: () => saveDivergedRows(path, parts),
     onRowsLeft: async (replica, history) => {
       try {
@@ -232,7 +237,7 @@ function opened(
     verify: (after) => {
       const { process } = rest;
       const nodesOf = (shard: number) => {
-        return expectedNodes(node.view.nodes, process?.assignment ?? {}, shard);
+        return nodesExpectedToHoldShard(node.view.nodes, process?.assignment ?? {}, shard);
       };
       const compare = (shard: number, start: string) => {
         return process?.compare(shard, start) ?? node.check.compare(start);
@@ -274,13 +279,18 @@ function stopOf(
     streams.close();
     connection.close().catch(() => undefined);
   };
-  const patience = new ShutdownTimeout({ clock, leases: connection.leases, timeoutMs, giveUp });
+  const shutdownTimeout = new ShutdownTimeout({
+    clock,
+    leases: connection.leases,
+    timeoutMs,
+    giveUp,
+  });
   const begin = async (): Promise<void> => {
-    patience.begin();
+    shutdownTimeout.begin();
     process?.stopping();
   };
   const end = async (): Promise<void> => {
-    patience.end();
+    shutdownTimeout.end();
     process?.close();
   };
   const closers = [end, () => node.close(), () => streams.finish(), begin];
@@ -295,16 +305,16 @@ function processOf(
   if (!isShard) return undefined;
   const shard = Number(place.shard);
   const name = place.node;
-  const peers = connection.allPeers(peerName({ shard, node: name }));
+  const peers = connection.allPeers(replicaPeerName({ shard, node: name }));
   const own = {
     shard,
     name,
     zone: place.zone,
-    readStore: () => storeFileBlocks(path, new RealDisk()),
+    readStore: () => readStoreFileChunks(path, new RealDisk()),
   };
   const mongo = addresses?.mongo;
   const random = new RealRandom();
-  return new ReplicaProcess({ ...own, mongo, onSurplus, node, peers, clock, random });
+  return new ReplicaPeerEndpoint({ ...own, mongo, onSurplus, node, peers, clock, random });
 }
 
 /** Returns the callbacks that open the engine as a leader and as a follower. */
@@ -320,7 +330,7 @@ function databases(
   const freeBytes = async (): Promise<number> => (await parts.disk.measure()).freeBytes;
   return {
     lead: (log, leading) =>
-      leadOn(lead, (reports) => {
+      startLeaderServices(lead, (reports) => {
         const given = { ...reports, ...parts, log, leading, clock, settings: leadingSettings };
         return Engine.start({ ...given, release, freeBytes });
       }),
@@ -336,7 +346,7 @@ function databases(
 /**
  * Starts serving as the leader, and exposes the opened engine through the LeaderServices interface.
  */
-async function leadOn(
+async function startLeaderServices(
   lead: OpenNodeOptions["lead"],
   start: (reports: EngineCallbacks) => Promise<Engine>,
 ): Promise<LeaderServices> {

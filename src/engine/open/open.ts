@@ -25,12 +25,12 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { untraced } from "../../ports/tracing.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
-import { SpillFiles } from "../common/spill-files.ts";
+import { SpillFileManager } from "../common/spill-files.ts";
 import { DamageReporter } from "./damage-reports.ts";
 import { removeWorldAccess } from "./remove-world-access.ts";
-import { explainDirectoryErrors, diskSpaceOf } from "../common/data-directory.ts";
+import { explainDirectoryErrors, createDiskSpaceMeter } from "../common/data-directory.ts";
 import type { ListenOptions } from "./listen-options.ts";
-import { openFileTree } from "./open-file-tree.ts";
+import { openOnDiskBaseTree } from "./open-file-tree.ts";
 import { Engine } from "../engine.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { noMetrics } from "../common/metrics.ts";
@@ -150,7 +150,7 @@ export async function openDirectory(
     await removeWorldAccess(disk, path, resolveMetricsAndWarn(options).warn);
     await refuseUnfinishedCopy(disk, path);
     await refuseWithoutLog(disk, path);
-    const spillFiles = await SpillFiles.open(path, {
+    const spillFiles = await SpillFileManager.open(path, {
       disk,
       settings,
       ...resolveMetricsAndWarn(options),
@@ -179,9 +179,9 @@ export async function openDirectory(
       ignoresQuotas: options.ignoresQuotas,
       release: () => spillFiles.close().finally(unlock),
       spillFiles,
-      marks: openMarks(disk, `${path}/in-work`, resolveMetricsAndWarn(options).warn),
+      marks: openInProgressEventsFile(disk, `${path}/in-work`, resolveMetricsAndWarn(options).warn),
       freeBytes: () => disk.freeBytes(path),
-      disk: diskSpaceOf(disk, path, settings),
+      disk: createDiskSpaceMeter(disk, path, settings),
     });
     const durationMs = clock.monotonic() - startedMs;
     try {
@@ -233,7 +233,7 @@ function nodeError(path: string): CronosError {
  * Opens the file `in-work`, which lists the events that in-process handlers are working on. A
  * failure only causes a warning and never prevents opening the database.
  */
-function openMarks(
+function openInProgressEventsFile(
   disk: Disk,
   path: string,
   warn: (message: string) => void,
@@ -275,19 +275,19 @@ function realComponents({
     disk,
     random: new RealRandom(),
     openBaseTree: async (directory) => {
-      const tree = await openFileTree(disk, directory, { warn, nameDamage: damage.name });
+      const tree = await openOnDiskBaseTree(disk, directory, { warn, nameDamage: damage.name });
       damage.view = tree;
       return tree;
     },
   };
 }
 
-interface Reports {
+interface MetricsAndWarn {
   readonly metrics: EngineMetrics;
   readonly warn: (message: string) => void;
 }
 
-export function resolveMetricsAndWarn(options: OpenOptions): Reports {
+export function resolveMetricsAndWarn(options: OpenOptions): MetricsAndWarn {
   return {
     metrics: options.metrics ?? noMetrics,
     warn: options.warn ?? ((message) => process.emitWarning(message, "CronosDB")),

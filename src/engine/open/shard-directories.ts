@@ -1,6 +1,6 @@
 /** Checks and removes shard directories, for the process that manages a data directory's shards. */
 import { CronosError } from "../../base/errors.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -16,8 +16,8 @@ const drainedName = /^\d+\.drained$/;
 export async function checkMetaShardExists(disk: Disk, dataDir: string): Promise<void> {
   if ((await findLogDirectory(disk, dataDir)) !== undefined) return;
   if (await disk.exists(`${dataDir}/node`)) {
-    const way = "start it with --cluster, or with --detach to run it as a standalone server";
-    throw new CronosError("INVALID_ARGUMENT", `Directory ${dataDir} belongs to a node: ${way}`);
+    const advice = "start it with --cluster, or with --detach to run it as a standalone server";
+    throw new CronosError("INVALID_ARGUMENT", `Directory ${dataDir} belongs to a node: ${advice}`);
   }
   await refuseUnfinishedCopy(disk, dataDir);
   const text = `Database in ${dataDir} has further shards, but the log of shard 0 is missing`;
@@ -25,7 +25,7 @@ export async function checkMetaShardExists(disk: Disk, dataDir: string): Promise
 }
 
 export async function throwIfDetachInterrupted(disk: Disk, dataDir: string): Promise<void> {
-  if ((await nodeFile(disk, dataDir).read())?.isDetaching !== true) return;
+  if ((await nodeStateFile(disk, dataDir).read())?.isDetaching !== true) return;
   const text = `A --detach of ${dataDir} was interrupted: run it again`;
   throw new CronosError("INVALID_ARGUMENT", text);
 }

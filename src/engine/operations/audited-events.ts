@@ -15,9 +15,9 @@ export interface AuditContext {
 /** Returns the wrapper. An audited operation resolves only once its entry is durable. */
 export function withEventAuditing<Events extends EventsApi>(
   events: Events,
-  noting: AuditContext,
+  auditContext: AuditContext,
 ): Events {
-  const { changes, actor, namespace } = noting;
+  const { changes, actor, namespace } = auditContext;
   return new Proxy(events, {
     get(_target, name) {
       const value: unknown = Reflect.get(events, name, events);

@@ -4,17 +4,17 @@
  */
 import { deniedResourceKind } from "../auth/access-request.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
-import type { BindingResources } from "../documents/bindings/document-bindings.ts";
+import type { BindingTopicAndBucket } from "../documents/bindings/document-bindings.ts";
 import { documentOperations } from "./document-operations.ts";
 import { consumerAccessRequests } from "./guarded-events.ts";
-import type { Account, Users } from "../auth/users.ts";
+import type { Account, UserStore } from "../auth/users.ts";
 import { fromBinaryString } from "../auth/binary.ts";
 
 export function bindingAccessRequests({
   topic,
   target,
   isUpdate,
-}: BindingResources): readonly AccessRequest[] {
+}: BindingTopicAndBucket): readonly AccessRequest[] {
   const write = documentOperations[isUpdate ? "updateOne" : "insert"];
   return [...consumerAccessRequests(topic.name, topic.namespace), ...write.needs([], target)];
 }
@@ -24,7 +24,7 @@ export function bindingAccessRequests({
  * may.
  */
 export function backgroundWorkDenial(
-  users: Users,
+  users: UserStore,
   user: string | undefined,
   requests: readonly AccessRequest[],
 ): string | undefined {

@@ -7,7 +7,7 @@ import {
   defineCallSignature,
   withRestParameter,
 } from "./check-calls.ts";
-import { number, text } from "../common/shape.ts";
+import { numberShape, textShape } from "../common/shape.ts";
 
 interface Inner {
   double(value: number): Promise<number>;
@@ -20,12 +20,12 @@ interface Outer {
   readonly part: Inner;
 }
 
-const innerRows = { double: defineCallSignature({ value: number }) };
+const innerRows = { double: defineCallSignature({ value: numberShape }) };
 const inner: Inner = { double: async (value) => value * 2 };
 const checked = withArgumentChecks<Outer>("outer", {
   name: "data",
-  join: withRestParameter(defineCallSignature({ first: text }), "others", text),
-  size: withSynchronousResult(defineCallSignature({ value: text })),
+  join: withRestParameter(defineCallSignature({ first: textShape }), "others", textShape),
+  size: withSynchronousResult(defineCallSignature({ value: textShape })),
   inner: withCheckedResult(defineCallSignature(), withArgumentChecks<Inner>("inner", innerRows)),
   part: innerRows,
 })({

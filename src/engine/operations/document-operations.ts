@@ -10,13 +10,13 @@ import { toBinaryString } from "../auth/binary.ts";
 import { moveCollectionAction } from "../auth/roles.ts";
 import {
   objectWithFields,
-  flag,
+  booleanOrNullShape,
   listOf,
-  number,
+  numberShape,
   oneOf,
   optional,
-  nonEmptyText,
-  text,
+  nonEmptyTextShape,
+  textShape,
 } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import type {
@@ -76,19 +76,19 @@ const search = {
   collation: optional(document),
   let: optional(document),
   hint: optional(index),
-  maxTimeMs: optional(number),
+  maxTimeMs: optional(numberShape),
 };
 const sorted = { ...search, sort: optional(document) };
 const projected = { ...sorted, projection: optional(document) };
-const upserting = { upsert: optional(flag) };
+const upserting = { upsert: optional(booleanOrNullShape) };
 const returning = {
   ...projected,
   ...upserting,
   returnDocument: optional(oneOf(["before", "after"])),
 };
 const filtering = { arrayFilters: optional(documents) };
-const skipping = { skip: optional(number) };
-const limited = { ...skipping, limit: optional(number) };
+const skipping = { skip: optional(numberShape) };
+const limited = { ...skipping, limit: optional(numberShape) };
 
 const filter = { filter: document };
 const someFilter = { filter: optional(document) };
@@ -149,7 +149,7 @@ const watch = needing(
   )(
     withSynchronousResult(
       defineCallSignature({
-        options: optional(objectWithFields<WatchOptions>({ after: optional(text) })),
+        options: optional(objectWithFields<WatchOptions>({ after: optional(textShape) })),
       }),
     ),
   ),
@@ -200,18 +200,18 @@ const count = onBucket(
 );
 
 const indexOptions = objectWithFields<IndexOptions>({
-  name: optional(text),
-  unique: optional(flag),
-  sparse: optional(flag),
-  hidden: optional(flag),
+  name: optional(textShape),
+  unique: optional(booleanOrNullShape),
+  sparse: optional(booleanOrNullShape),
+  hidden: optional(booleanOrNullShape),
   partialFilterExpression: optional(document),
-  expireAfterSeconds: optional(number),
+  expireAfterSeconds: optional(numberShape),
   weights: optional(document),
-  default_language: optional(text),
-  language_override: optional(text),
-  min: optional(number),
-  max: optional(number),
-  dimensions: optional(number),
+  default_language: optional(textShape),
+  language_override: optional(textShape),
+  min: optional(numberShape),
+  max: optional(numberShape),
+  dimensions: optional(numberShape),
   distance: optional(oneOf(["cosine", "euclidean", "dot_product"])),
   collation: optional(document),
 });
@@ -225,13 +225,13 @@ const vector: Shape = {
 };
 
 const vectorOptions = objectWithFields<VectorSearchOptions<Doc>>({
-  limit: optional(number),
+  limit: optional(numberShape),
   filter: optional(document),
-  minScore: optional(number),
+  minScore: optional(numberShape),
   projection: optional(document),
   collation: optional(document),
   let: optional(document),
-  maxTimeMs: optional(number),
+  maxTimeMs: optional(numberShape),
 });
 
 /** The bucket operations that are available inside a transaction. */
@@ -257,7 +257,7 @@ const inTransactions = {
   distinct: onBucket(
     "distinct slow",
     "read",
-  )(defineCallSignature({ field: text, ...someFilter, options: searchOptions })),
+  )(defineCallSignature({ field: textShape, ...someFilter, options: searchOptions })),
   updateOne: updating(
     defineCallSignature({
       ...filter,
@@ -308,7 +308,7 @@ const inTransactions = {
   searchVectors: onBucket(
     "vector slow",
     "read",
-  )(defineCallSignature({ field: text, vector, options: optional(vectorOptions) })),
+  )(defineCallSignature({ field: textShape, vector, options: optional(vectorOptions) })),
   createIndex: onBucket(
     "index|create slow",
     "write",
@@ -382,7 +382,7 @@ export const withAsyncBucketArgumentChecks = withArgumentChecks<Omit<BucketApi, 
 );
 
 /** A bucket name must not be empty, because aggregations use "" to mean no bucket. */
-export const bucketNameShape = nonEmptyText;
+export const bucketNameShape = nonEmptyTextShape;
 
 type EncodedCall = Omit<BucketCall<BucketCallName | BucketCursorCall["operation"]>, "bucket">;
 

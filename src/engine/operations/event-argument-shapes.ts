@@ -26,23 +26,23 @@ import type { BatchChildrenQuery, BatchInput, ResultOptions } from "../events/re
 import type { RetentionOptions } from "../events/retention-api.ts";
 import {
   objectWithFields,
-  flag,
+  booleanOrNullShape,
   functionShape,
-  int32,
-  integer,
+  int32Shape,
+  integerShape,
   listOf,
-  number,
-  object,
+  numberShape,
+  objectShape,
   oneOf,
   optional,
-  nonNegativeInt32,
-  positiveInt32,
+  nonNegativeInt32Shape,
+  positiveInt32Shape,
   recordOf,
   abortSignalShape,
-  nonEmptyText,
-  text,
-  textOrNumber,
-  storableValue,
+  nonEmptyTextShape,
+  textShape,
+  textOrNumberShape,
+  storableValueShape,
 } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 
@@ -59,7 +59,7 @@ export const eventList: Shape = { expected: "a list of events", accepts: Array.i
 
 const eventCount: Shape = {
   expected: "an integer, 1 or more",
-  accepts: (given) => integer.accepts(given) && Number(given) >= 1,
+  accepts: (given) => integerShape.accepts(given) && Number(given) >= 1,
 };
 const isEdge = (given: unknown): boolean => given === "earliest" || given === "latest";
 const isOffset = (given: unknown): boolean => Number.isInteger(given) && Number(given) >= 0;
@@ -79,72 +79,72 @@ const position: Shape = {
 export const replaceOptions = {
   replace: optional({
     expected: 'true or false, or "unless-running"',
-    accepts: (given) => flag.accepts(given) || given === "unless-running",
+    accepts: (given) => booleanOrNullShape.accepts(given) || given === "unless-running",
   }),
-  maxWaitMs: optional(number),
-  keepTime: optional(flag),
+  maxWaitMs: optional(numberShape),
+  keepTime: optional(booleanOrNullShape),
 };
 
 export const publishOptions = objectWithFields<PublishOptions>({
-  allowDuplicate: optional(flag),
+  allowDuplicate: optional(booleanOrNullShape),
   ...replaceOptions,
 });
 
 const subscribed = {
-  topic: text,
-  group: optional(text),
-  partition: optional(nonNegativeInt32),
+  topic: textShape,
+  group: optional(textShape),
+  partition: optional(nonNegativeInt32Shape),
   from: optional(start),
 };
 export const subscribeOptions = objectWithFields<SubscribeOptions>({
   ...subscribed,
-  replay: optional(flag),
-  credits: optional(positiveInt32),
-  subscriptionId: optional(text),
+  replay: optional(booleanOrNullShape),
+  credits: optional(positiveInt32Shape),
+  subscriptionId: optional(textShape),
 });
 export const workOptions = objectWithFields<WorkOptions>({
   ...subscribed,
   // Reject an empty name, which would select a private group, whose failed events are lost.
-  group: optional(nonEmptyText),
-  concurrency: optional(number),
-  timeoutMs: optional(number),
+  group: optional(nonEmptyTextShape),
+  concurrency: optional(numberShape),
+  timeoutMs: optional(numberShape),
   onFailure: optional(functionShape),
-  storeResults: optional(flag),
+  storeResults: optional(booleanOrNullShape),
 });
 
-const meta = recordOf(textOrNumber);
+const meta = recordOf(textOrNumberShape);
 export const eventSelectorShape = objectWithFields<EventSelector>({
-  topic: text,
-  ids: optional(listOf(text)),
-  prefix: optional(text),
+  topic: textShape,
+  ids: optional(listOf(textShape)),
+  prefix: optional(textShape),
   meta: optional(meta),
 });
 export const deadLetterSelector = objectWithFields<DeadLetterSelector>({
-  topic: text,
-  group: optional(text),
-  ids: optional(listOf(text)),
+  topic: textShape,
+  group: optional(textShape),
+  ids: optional(listOf(textShape)),
 });
-const page = { topic: text, limit: optional(positiveInt32), after: optional(text) };
+const page = { topic: textShape, limit: optional(positiveInt32Shape), after: optional(textShape) };
 
 /** These read-only fields are ignored, so that a program can modify a Schedule and pass it back. */
 const ofSchedules: readonly (keyof Schedule)[] = ["paused", "nextAt", "runs"];
 const ruleFields = {
-  cron: text,
-  timeZone: optional(text),
-  startAt: optional(integer),
-  endAt: optional(integer),
+  cron: textShape,
+  timeZone: optional(textShape),
+  startAt: optional(integerShape),
+  endAt: optional(integerShape),
 };
 export const scheduleInputShape = objectWithFields<ScheduleInput>(
   {
-    topic: text,
-    name: text,
+    topic: textShape,
+    name: textShape,
     ...ruleFields,
-    payload: storableValue,
+    payload: storableValueShape,
     meta: optional(meta),
-    jitterMs: optional(integer),
-    missed: optional(text),
-    overlap: optional(text),
-    priority: optional(int32),
+    jitterMs: optional(integerShape),
+    missed: optional(textShape),
+    overlap: optional(textShape),
+    priority: optional(int32Shape),
   },
   ofSchedules,
 );
@@ -166,25 +166,25 @@ const otherFields: readonly (keyof ScheduleInput)[] = [
 const ofTopics: readonly (keyof TopicInfo)[] = ["topic", "createdAt", "paused", "pending"];
 export const topicSettings = objectWithFields<TopicSettings>(
   {
-    partitions: optional(positiveInt32),
-    retentionMs: optional(integer),
-    retentionBytes: optional(integer),
-    dedupTtlMs: optional(integer),
-    maxAttempts: optional(positiveInt32),
-    ackTimeoutMs: optional(integer),
-    retryBackoffMs: optional(integer),
+    partitions: optional(positiveInt32Shape),
+    retentionMs: optional(integerShape),
+    retentionBytes: optional(integerShape),
+    dedupTtlMs: optional(integerShape),
+    maxAttempts: optional(positiveInt32Shape),
+    ackTimeoutMs: optional(integerShape),
+    retryBackoffMs: optional(integerShape),
   },
   ofTopics,
 );
 
 const limits = {
-  concurrency: optional(number),
-  rate: optional(objectWithFields<RateLimit>({ events: number, perMs: number })),
+  concurrency: optional(numberShape),
+  rate: optional(objectWithFields<RateLimit>({ events: numberShape, perMs: numberShape })),
 };
 const keyLimits = objectWithFields<NonNullable<GroupLimits["perKey"]>>({
-  tag: text,
+  tag: textShape,
   ...limits,
-  ordered: optional(flag),
+  ordered: optional(booleanOrNullShape),
   onDead: optional(oneOf(["block", "continue"])),
 });
 export const groupLimits = objectWithFields<GroupLimits>({
@@ -193,14 +193,14 @@ export const groupLimits = objectWithFields<GroupLimits>({
 });
 
 export const blockedKeysQuery = objectWithFields<BlockedKeysQuery>({
-  topic: text,
-  group: text,
+  topic: textShape,
+  group: textShape,
   limit: page.limit,
   after: page.after,
 });
 
 export const seekTarget = objectWithFields<Parameters<EventsApi["seekGroup"]>[2]>({
-  partition: optional(nonNegativeInt32),
+  partition: optional(nonNegativeInt32Shape),
   position,
 });
 
@@ -211,37 +211,37 @@ export const schedulePreviewInput = objectWithFields<Rule>(ruleFields, [
 export const previewOptions = objectWithFields<
   NonNullable<Parameters<EventsApi["previewSchedule"]>[1]>
 >({
-  count: optional(positiveInt32),
-  from: optional(integer),
+  count: optional(positiveInt32Shape),
+  from: optional(integerShape),
 });
 
-const times = { from: optional(integer), to: optional(integer) };
+const times = { from: optional(integerShape), to: optional(integerShape) };
 export const pendingQuery = objectWithFields<PendingQuery>({ ...page, ...times });
 export const deadLetterQuery = objectWithFields<DeadLetterQuery>({
   ...page,
-  group: optional(text),
+  group: optional(textShape),
 });
 
 export const replayOptions = objectWithFields<ReplayOptions>({
-  topic: text,
-  partition: optional(nonNegativeInt32),
+  topic: textShape,
+  partition: optional(nonNegativeInt32Shape),
   ...times,
-  startOffset: optional(integer),
+  startOffset: optional(integerShape),
   count: optional(eventCount),
-  speed: optional(number),
+  speed: optional(numberShape),
 });
 
 export const retentionOptions = objectWithFields<RetentionOptions>({
-  topic: optional(text),
-  partition: optional(nonNegativeInt32),
-  maxAgeMs: optional(number),
-  maxBytes: optional(number),
-  minOffset: optional(number),
+  topic: optional(textShape),
+  partition: optional(nonNegativeInt32Shape),
+  maxAgeMs: optional(numberShape),
+  maxBytes: optional(numberShape),
+  minOffset: optional(numberShape),
 });
 
 export const resultOptions = objectWithFields<ResultOptions>({
-  waitMs: optional(number),
-  knownUpdates: optional(integer),
+  waitMs: optional(numberShape),
+  knownUpdates: optional(integerShape),
   signal: optional(abortSignalShape),
 });
 
@@ -253,20 +253,20 @@ export const retryPolicy: Shape = {
 
 export const failurePolicy = objectWithFields<FailurePolicy>({
   retry: optional(retryPolicy),
-  deadLetterTopic: optional(nonEmptyText),
+  deadLetterTopic: optional(nonEmptyTextShape),
 });
 
 export const batchFailureMode = optional(oneOf(["continue", "cancel-rest"]));
 
 export const batchInput = objectWithFields<BatchInput>({
-  id: text,
+  id: textShape,
   children: eventList,
-  join: object,
+  join: objectShape,
   onFailure: batchFailureMode,
 });
 
 export const batchChildrenQuery = objectWithFields<BatchChildrenQuery>({
-  id: text,
+  id: textShape,
   limit: page.limit,
   after: page.after,
 });

@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UserPermissions, newUserState } from "../auth/access.ts";
+import { UserPermissions, initialUserState } from "../auth/access.ts";
 import { eventOperationByName, eventOperationsByAclName } from "./event-operations.ts";
-import { applyRule } from "../auth/rules.ts";
+import { applyAclRule } from "../auth/rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
 /** Whether the rules allow the operations, by their names. */
 function allowed(rules: string, operations: string): string {
-  const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), newUserState);
+  const state = rules
+    .split(" ")
+    .reduce((each, rule) => applyAclRule(each, rule, names), initialUserState);
   const access = new UserPermissions({
     ...state,
     keys: [{ pattern: "*", read: true, write: true }],
@@ -81,7 +83,7 @@ test("eventOperations: +event.ack also allows nack, postpone and extend, unless 
   for (const [rules, answers] of rows) {
     const state = rules
       .split(" ")
-      .reduce((each, rule) => applyRule(each, rule, names), newUserState);
+      .reduce((each, rule) => applyAclRule(each, rule, names), initialUserState);
     const access = new UserPermissions(state);
     const nothing = { keys: [], reads: true, writes: true, channels: [], arePatterns: false };
     const found = Object.entries(calls).filter(([, request]) => {

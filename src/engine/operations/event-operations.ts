@@ -1,16 +1,16 @@
 /** The operation table for events, topics, groups and schedules. */
 import type { RequestedCommand } from "../auth/access-request.ts";
 import {
-  anyValue,
+  anyValueShape,
   functionShape,
-  int32,
-  integer,
-  number,
-  booleanOrBit,
+  int32Shape,
+  integerShape,
+  numberShape,
+  booleanOrBitShape,
   optional,
-  text,
+  textShape,
 } from "../common/shape.ts";
-import type { EncodedEventsApi, GuardedEventsApi } from "../events/encoded-events.ts";
+import type { EncodedEventsApi, EventsAccessControlApi } from "../events/encoded-events.ts";
 import type { EventPollingApi } from "../events/event-poll.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
@@ -69,13 +69,13 @@ const seek = maintenanceRule("seekgroup");
 const subscribe = { ...parseCommandRule("event.subscribe event slow"), ...consumePermissions };
 
 const publishOptions = optional(shapes.publishOptions);
-const published = defineCallSignature({ event: anyValue, options: publishOptions });
+const published = defineCallSignature({ event: anyValueShape, options: publishOptions });
 const ofSelector = defineCallSignature({ selector: shapes.eventSelectorShape });
-const moved = defineCallSignature({ selector: shapes.eventSelectorShape, at: integer });
-const ofSomeTopic = defineCallSignature({ topic: optional(text) });
-const ofEvent = defineCallSignature({ topic: text, id: text });
-const ofSchedule = { topic: text, name: text };
-const ofGroup = { group: text, topic: text };
+const moved = defineCallSignature({ selector: shapes.eventSelectorShape, at: integerShape });
+const ofSomeTopic = defineCallSignature({ topic: optional(textShape) });
+const ofEvent = defineCallSignature({ topic: textShape, id: textShape });
+const ofSchedule = { topic: textShape, name: textShape };
+const ofGroup = { group: textShape, topic: textShape };
 const ofDeadLetters = defineCallSignature({ selector: shapes.deadLetterSelector });
 const ofReplay = withSynchronousResult(defineCallSignature({ options: shapes.replayOptions }));
 
@@ -161,27 +161,27 @@ const results = {
     {
       ...custom,
       takes: defineCallSignature({
-        topic: text,
-        id: text,
+        topic: textShape,
+        id: textShape,
         options: optional(shapes.resultOptions),
       }),
     },
   ),
   reportProgress: {
     ...defineDeliveryOperation(settleRule("event.progress")),
-    ...defineCallSignature({ deliveryId: text, progress: text }),
+    ...defineCallSignature({ deliveryId: textShape, progress: textShape }),
     isUnlimited: false,
   },
   // This operation is not audited, because every worker sets the policy when it starts.
   setFailurePolicy: defineEventOperation(maintenanceRule("setfailurepolicy"), policyTopics, {
     ...custom,
     merge: "first",
-    takes: defineCallSignature({ topic: text, policy: shapes.failurePolicy }),
+    takes: defineCallSignature({ topic: textShape, policy: shapes.failurePolicy }),
     includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
   getBatch: defineEventOperation(readRule("getbatch"), noTopics, {
     ...custom,
-    takes: defineCallSignature({ id: text }),
+    takes: defineCallSignature({ id: textShape }),
   }),
   listBatchChildren: defineEventOperation(readRule("listbatchchildren"), noTopics, {
     ...custom,
@@ -231,7 +231,7 @@ const schedules = {
   }),
   pauseSchedule: defineEventOperation(maintenanceRule("pauseschedule"), topicAtArgument(0), {
     ...ofSchedules,
-    takes: defineCallSignature({ ...ofSchedule, paused: booleanOrBit }),
+    takes: defineCallSignature({ ...ofSchedule, paused: booleanOrBitShape }),
     audit: defineAuditCallback<"pauseSchedule">(([topic, name, isPaused]) => {
       return { operation: `${verb(isPaused)} the schedule`, topic, detail: name };
     }),
@@ -262,7 +262,7 @@ const schedules = {
 
 const topics = {
   configureTopic: defineEventOperation(adminRule("configuretopic"), topicAtArgument(0), {
-    takes: defineCallSignature({ topic: text, settings: shapes.topicSettings }),
+    takes: defineCallSignature({ topic: textShape, settings: shapes.topicSettings }),
     at: "custom",
     merge: "topic",
     audit: defineAuditCallback<"configureTopic">(([topic, settings]) => {
@@ -270,7 +270,7 @@ const topics = {
     }),
   }),
   pauseTopic: defineEventOperation(adminRule("pausetopic"), topicAtArgument(0), {
-    takes: defineCallSignature({ topic: text, paused: booleanOrBit }),
+    takes: defineCallSignature({ topic: textShape, paused: booleanOrBitShape }),
     at: "topic",
     merge: "topic",
     audit: defineAuditCallback<"pauseTopic">(([topic, isPaused]) => {
@@ -279,7 +279,7 @@ const topics = {
   }),
   deleteTopic: defineEventOperation(adminRule("deletetopic"), topicAtArgument(0), {
     ...custom,
-    takes: defineCallSignature({ topic: text }),
+    takes: defineCallSignature({ topic: textShape }),
     audit: defineAuditCallback<"deleteTopic">(([topic], isDone) => {
       return isDone && { operation: "deleted the topic", topic };
     }),
@@ -294,7 +294,7 @@ const topics = {
   }),
   schedulerStatus: defineEventOperation(readRule("schedulerstatus"), noTopics, {
     ...custom,
-    takes: defineCallSignature({ partition: optional(int32) }),
+    takes: defineCallSignature({ partition: optional(int32Shape) }),
   }),
   runRetention: defineEventOperation(adminRule("runretention"), topicOfRequest, {
     ...custom,
@@ -314,7 +314,7 @@ const groups = {
   }),
   getGroup: defineEventOperation(readRule("getgroup"), noTopics, {
     ...custom,
-    takes: defineCallSignature({ group: text }),
+    takes: defineCallSignature({ group: textShape }),
   }),
   listGroups: defineEventOperation(readRule("listgroups"), topicAtArgument(0), {
     ...custom,
@@ -328,7 +328,7 @@ const groups = {
     }),
   }),
   pauseGroup: defineEventOperation(maintenanceRule("pausegroup"), topicAtArgument(1), {
-    takes: defineCallSignature({ ...ofGroup, paused: booleanOrBit }),
+    takes: defineCallSignature({ ...ofGroup, paused: booleanOrBitShape }),
     at: "topic",
     merge: "group",
     audit: defineAuditCallback<"pauseGroup">(([group, topic, isPaused]) => {
@@ -423,7 +423,7 @@ export const eventOperations = {
 
 export type EventOperationName = Exclude<
   keyof (EventsApi & EncodedEventsApi & EventPollingApi),
-  keyof GuardedEventsApi
+  keyof EventsAccessControlApi
 >;
 
 /** Returns the operation with this name. A name missing from the table requires @admin. */
@@ -455,13 +455,13 @@ export const remoteEventScopeSignatures: CallSignatures<
   startBatch: defineCallSignature({ batch: shapes.batchInput }),
   cancel: ofSelector,
   reschedule: moved,
-  ack: defineCallSignature({ delivery: shapes.deliveryOrId, options: anyValue }),
+  ack: defineCallSignature({ delivery: shapes.deliveryOrId, options: anyValueShape }),
   nack: defineCallSignature({
     delivery: shapes.deliveryOrId,
-    error: optional(anyValue),
+    error: optional(anyValueShape),
     options: optional(nackOptionsShape),
   }),
-  postpone: defineCallSignature({ delivery: shapes.deliveryOrId, delayMs: number }),
+  postpone: defineCallSignature({ delivery: shapes.deliveryOrId, delayMs: numberShape }),
 };
 
 export const eventScopeSignatures: CallSignatures<EventsScope> = {

@@ -9,25 +9,25 @@ import { mutationKinds } from "../../models/zmap/mutations.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import { keyAccessesOfCommand } from "../auth/key-use.ts";
-import { namespacePermissions } from "../auth/namespace-access.ts";
+import { namespaceCommandPermissions } from "../auth/namespace-access.ts";
 import {
-  bytes,
+  textOrBytesShape,
   objectWithFields,
-  flag,
-  int64,
-  integer,
+  booleanOrNullShape,
+  int64Shape,
+  integerShape,
   listOf,
-  number,
+  numberShape,
   oneOf,
-  booleanOrBit,
+  booleanOrBitShape,
   optional,
-  nonNegativeInt32,
+  nonNegativeInt32Shape,
   recordOf,
   shapeError,
   abortSignalShape,
-  text,
-  textOrNumber,
-  storableValue,
+  textShape,
+  textOrNumberShape,
+  storableValueShape,
 } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import type {
@@ -96,20 +96,20 @@ function binaryOf(key: unknown): string {
   return isBytes(key) ? Buffer.from(key).toString("latin1") : toBinaryString(String(key ?? ""));
 }
 
-const ofKey = defineCallSignature({ key: bytes });
-const ofKeys = withRestParameter(defineCallSignature(), "keys", bytes);
+const ofKey = defineCallSignature({ key: textOrBytesShape });
+const ofKeys = withRestParameter(defineCallSignature(), "keys", textOrBytesShape);
 const setOptions = objectWithFields<KeySetOptions>({
-  ex: optional(number),
-  px: optional(number),
-  keepTtl: optional(flag),
-  nx: optional(flag),
-  xx: optional(flag),
-  get: optional(flag),
+  ex: optional(numberShape),
+  px: optional(numberShape),
+  keepTtl: optional(booleanOrNullShape),
+  nx: optional(booleanOrNullShape),
+  xx: optional(booleanOrNullShape),
+  get: optional(booleanOrNullShape),
 });
 const scanOptions = objectWithFields<KeyScanOptions>({
-  match: optional(text),
+  match: optional(textShape),
   type: optional(oneOf(keyTypeNames)),
-  after: optional(bytes),
+  after: optional(textOrBytesShape),
 });
 
 const duration: Shape = {
@@ -120,35 +120,50 @@ const waiting = objectWithFields<KeyWaitOptions>({
   waitMs: optional(duration),
   signal: optional(abortSignalShape),
 });
-const ofWait = defineCallSignature({ key: bytes, options: optional(waiting) });
-const ofSpan = defineCallSignature({ key: bytes, start: integer, stop: integer });
-const ofMember = defineCallSignature({ key: bytes, member: storableValue });
-const ofMembers = withRestParameter(ofKey, "members", storableValue);
+const ofWait = defineCallSignature({ key: textOrBytesShape, options: optional(waiting) });
+const ofSpan = defineCallSignature({
+  key: textOrBytesShape,
+  start: integerShape,
+  stop: integerShape,
+});
+const ofMember = defineCallSignature({ key: textOrBytesShape, member: storableValueShape });
+const ofMembers = withRestParameter(ofKey, "members", storableValueShape);
 
 const list = {
-  push: on("rpush", withRestParameter(ofKey, "values", storableValue)),
-  unshift: on("lpush", withRestParameter(ofKey, "values", storableValue)),
+  push: on("rpush", withRestParameter(ofKey, "values", storableValueShape)),
+  unshift: on("lpush", withRestParameter(ofKey, "values", storableValueShape)),
   pop: on("rpop", ofKey),
   shift: on("lpop", ofKey),
   take: on("blpop", ofWait),
   wait: on("blpop", ofWait),
   length: on("llen", ofKey),
-  at: on("lindex", defineCallSignature({ key: bytes, index: integer })),
-  set: on("lset", defineCallSignature({ key: bytes, index: integer, value: storableValue })),
+  at: on("lindex", defineCallSignature({ key: textOrBytesShape, index: integerShape })),
+  set: on(
+    "lset",
+    defineCallSignature({ key: textOrBytesShape, index: integerShape, value: storableValueShape }),
+  ),
   range: on(
     "lrange",
-    defineCallSignature({ key: bytes, start: optional(integer), stop: optional(integer) }),
+    defineCallSignature({
+      key: textOrBytesShape,
+      start: optional(integerShape),
+      stop: optional(integerShape),
+    }),
   ),
   trim: on("ltrim", ofSpan),
   remove: on(
     "lrem",
-    defineCallSignature({ key: bytes, value: storableValue, count: optional(integer) }),
+    defineCallSignature({
+      key: textOrBytesShape,
+      value: storableValueShape,
+      count: optional(integerShape),
+    }),
   ),
 };
 
 const setPage = objectWithFields<SetPageOptions>({
-  after: optional(storableValue),
-  limit: optional(nonNegativeInt32),
+  after: optional(storableValueShape),
+  limit: optional(nonNegativeInt32Shape),
 });
 
 const sets = {
@@ -156,14 +171,17 @@ const sets = {
   delete: on("srem", ofMembers),
   has: on("sismember", ofMember),
   size: on("scard", ofKey),
-  members: on("smembers", defineCallSignature({ key: bytes, options: optional(setPage) })),
+  members: on(
+    "smembers",
+    defineCallSignature({ key: textOrBytesShape, options: optional(setPage) }),
+  ),
 };
 
 const score: Shape = {
   expected: "a number other than NaN",
   accepts: (given) => typeof given === "number" && !Number.isNaN(given),
 };
-const entry = objectWithFields<SortedEntry>({ member: storableValue, score });
+const entry = objectWithFields<SortedEntry>({ member: storableValueShape, score });
 const conditions = objectWithFields<SortedAddOptions>({
   only: optional(oneOf(["absent", "present"])),
   onlyIf: optional(oneOf(["greater", "less"])),
@@ -171,7 +189,7 @@ const conditions = objectWithFields<SortedAddOptions>({
 const someScore = optional(score);
 const scores = { gt: someScore, gte: someScore, lt: someScore, lte: someScore };
 const scoreBounds = objectWithFields<ScoreBounds>(scores);
-const ofScores = defineCallSignature({ key: bytes, bounds: scoreBounds });
+const ofScores = defineCallSignature({ key: textOrBytesShape, bounds: scoreBounds });
 /** Requires explicit bounds, so that an accidentally undefined bound cannot widen a deletion. */
 const definedBounds: Shape = {
   expected: "an object with gt, gte, lt or lte",
@@ -185,41 +203,50 @@ const definedBounds: Shape = {
     return shapeError(score, undefined, `${field}.${name}`);
   },
 };
-const order = { reverse: optional(flag) };
+const order = { reverse: optional(booleanOrNullShape) };
 const sortedPage = {
   ...scores,
   ...order,
-  offset: optional(nonNegativeInt32),
-  limit: optional(nonNegativeInt32),
+  offset: optional(nonNegativeInt32Shape),
+  limit: optional(nonNegativeInt32Shape),
 };
 const sortedRange = objectWithFields<SortedRangeOptions>(sortedPage);
 const ofEntries = defineCallSignature({
-  key: bytes,
+  key: textOrBytesShape,
   entries: listOf(entry),
   options: optional(conditions),
 });
 
 const sorted = {
-  add: on("zadd", defineCallSignature({ key: bytes, entry, options: optional(conditions) })),
+  add: on(
+    "zadd",
+    defineCallSignature({ key: textOrBytesShape, entry, options: optional(conditions) }),
+  ),
   addMany: on("zadd", withItemLimit(ofEntries, 1)),
   increment: on(
     "zincrby",
-    defineCallSignature({ key: bytes, member: storableValue, by: someScore }),
+    defineCallSignature({ key: textOrBytesShape, member: storableValueShape, by: someScore }),
   ),
   score: on("zscore", ofMember),
   rank: on(
     "zrank",
     defineCallSignature({
-      key: bytes,
-      member: storableValue,
+      key: textOrBytesShape,
+      member: storableValueShape,
       options: optional(objectWithFields(order)),
     }),
   ),
   size: on("zcard", ofKey),
   count: on("zcount", ofScores),
-  range: on("zrange", defineCallSignature({ key: bytes, options: optional(sortedRange) })),
+  range: on(
+    "zrange",
+    defineCallSignature({ key: textOrBytesShape, options: optional(sortedRange) }),
+  ),
   delete: on("zrem", ofMembers),
-  deleteByScore: on("zremrangebyscore", defineCallSignature({ key: bytes, bounds: definedBounds })),
+  deleteByScore: on(
+    "zremrangebyscore",
+    defineCallSignature({ key: textOrBytesShape, bounds: definedBounds }),
+  ),
   deleteByRank: on("zremrangebyrank", ofSpan),
   popMin: on("zpopmin", ofKey),
   popMax: on("zpopmax", ofKey),
@@ -231,26 +258,36 @@ export const keyOperations = {
   get: on("get", ofKey),
   set: on(
     "set",
-    defineCallSignature({ key: bytes, value: storableValue, options: optional(setOptions) }),
+    defineCallSignature({
+      key: textOrBytesShape,
+      value: storableValueShape,
+      options: optional(setOptions),
+    }),
   ),
   delete: on("del", ofKeys, "keys"),
   exists: on("exists", ofKeys, "keys"),
-  expire: on("pexpire", defineCallSignature({ key: bytes, ms: number })),
+  expire: on("pexpire", defineCallSignature({ key: textOrBytesShape, ms: numberShape })),
   ttl: on("pttl", ofKey),
   persist: on("persist", ofKey),
-  increment: on("incrby", defineCallSignature({ key: bytes, by: optional(int64) })),
+  increment: on("incrby", defineCallSignature({ key: textOrBytesShape, by: optional(int64Shape) })),
   type: on("type", ofKey),
   hash: {
-    get: on("hget", defineCallSignature({ key: bytes, field: bytes })),
+    get: on("hget", defineCallSignature({ key: textOrBytesShape, field: textOrBytesShape })),
     set: on(
       "hset",
-      withItemLimit(defineCallSignature({ key: bytes, fields: recordOf(storableValue) })),
+      withItemLimit(
+        defineCallSignature({ key: textOrBytesShape, fields: recordOf(storableValueShape) }),
+      ),
     ),
-    delete: on("hdel", withRestParameter(ofKey, "fields", bytes)),
+    delete: on("hdel", withRestParameter(ofKey, "fields", textOrBytesShape)),
     getAll: on("hgetall", ofKey),
     increment: on(
       "hincrby",
-      defineCallSignature({ key: bytes, field: bytes, by: optional(int64) }),
+      defineCallSignature({
+        key: textOrBytesShape,
+        field: textOrBytesShape,
+        by: optional(int64Shape),
+      }),
     ),
   },
   list,
@@ -263,11 +300,11 @@ export const keyOperations = {
   ),
 };
 
-const bounds = { begin: optional(bytes), end: optional(bytes) };
+const bounds = { begin: optional(textOrBytesShape), end: optional(textOrBytesShape) };
 const range = objectWithFields<ZMapRange>({
   ...bounds,
-  limit: optional(number),
-  reverse: optional(booleanOrBit),
+  limit: optional(numberShape),
+  reverse: optional(booleanOrBitShape),
 });
 const watchOptions = objectWithFields<{ readonly signal?: AbortSignal }>({
   signal: optional(abortSignalShape),
@@ -276,17 +313,23 @@ const watchOptions = objectWithFields<{ readonly signal?: AbortSignal }>({
 function numbers(type: string, shape: Shape) {
   return {
     get: on(`zget.${type} read zmap fast`, ofKey),
-    set: on(`zset.${type} write zmap fast`, defineCallSignature({ key: bytes, value: shape })),
+    set: on(
+      `zset.${type} write zmap fast`,
+      defineCallSignature({ key: textOrBytesShape, value: shape }),
+    ),
     increment: on(
       `zinc.${type} write zmap fast`,
-      defineCallSignature({ key: bytes, delta: shape }),
+      defineCallSignature({ key: textOrBytesShape, delta: shape }),
     ),
   };
 }
 
 export const orderedMapScopeOperations = {
   get: on("zget read zmap fast", ofKey),
-  set: on("zset write zmap fast", defineCallSignature({ key: bytes, value: storableValue })),
+  set: on(
+    "zset write zmap fast",
+    defineCallSignature({ key: textOrBytesShape, value: storableValueShape }),
+  ),
   delete: on("zdel write zmap fast", ofKey),
   deleteRange: on(
     "zdelrange write zmap slow",
@@ -296,24 +339,28 @@ export const orderedMapScopeOperations = {
   range: on("zgetrange read zmap slow", defineCallSignature({ range }), "range"),
   key: on(
     "zgetkey read zmap fast",
-    defineCallSignature({ key: bytes, selector: oneOf(keySelectors) }),
+    defineCallSignature({ key: textOrBytesShape, selector: oneOf(keySelectors) }),
     "near",
   ),
   // `param` must be bytes: it is used bit by bit, so a number's decimal text would be wrong.
   mutate: on(
     "zmutate write zmap fast",
-    defineCallSignature({ key: bytes, kind: oneOf(mutationKinds), param: bytes }),
+    defineCallSignature({
+      key: textOrBytesShape,
+      kind: oneOf(mutationKinds),
+      param: textOrBytesShape,
+    }),
   ),
-  i64: numbers("i64", int64),
-  f64: numbers("f64", number),
-  d128: numbers("d128", textOrNumber),
+  i64: numbers("i64", int64Shape),
+  f64: numbers("f64", numberShape),
+  d128: numbers("d128", textOrNumberShape),
 };
 
 export const orderedMapOperations = {
   ...orderedMapScopeOperations,
   watch: on(
     "zwatch read zmap blocking slow",
-    defineCallSignature({ key: bytes, options: optional(watchOptions) }),
+    defineCallSignature({ key: textOrBytesShape, options: optional(watchOptions) }),
   ),
 };
 
@@ -324,20 +371,20 @@ function onTree(word: string, kind: "read" | "write", row: CallSignature): Opera
     return [
       {
         ...namespaceAccessRequest(namespace, rule),
-        ...namespacePermissions(word, paths, namesBelow),
+        ...namespaceCommandPermissions(word, paths, namesBelow),
       },
     ];
   };
   return { ...row, rule, writes: () => kind === "write", needs };
 }
 
-const ofPath = defineCallSignature({ path: text });
+const ofPath = defineCallSignature({ path: textShape });
 
 export const namespaceOperations = {
   create: onTree("create", "write", ofPath),
   exists: onTree("exists", "read", ofPath),
-  list: onTree("list", "read", defineCallSignature({ path: optional(text) })),
-  move: onTree("move", "write", defineCallSignature({ from: text, to: text })),
+  list: onTree("list", "read", defineCallSignature({ path: optional(textShape) })),
+  move: onTree("move", "write", defineCallSignature({ from: textShape, to: textShape })),
   remove: onTree("remove", "write", ofPath),
   purge: onTree("purge", "write", ofPath),
 };

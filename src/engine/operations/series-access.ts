@@ -8,7 +8,7 @@
  *                       creates the first administrator
  *   otherwise           a user's password or an API key is required
  *
- * Denied requests are recorded in Users.denials.
+ * Denied requests are recorded in UserStore.denials.
  */
 import { CronosError } from "../../base/errors.ts";
 import { isWriteStatement } from "../../influxql/is-write-statement.ts";
@@ -24,13 +24,13 @@ import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import { keyPrincipal, userPrincipal } from "../series/access/series-principal.ts";
 import { measurementsReadBy, requiredPrivileges } from "../series/access/series-privileges.ts";
 import { mayConsume } from "./series-work-permissions.ts";
-import type { Account, Users } from "../auth/users.ts";
+import type { Account, UserStore } from "../auth/users.ts";
 
 /** An authenticated caller, or "nobody" if no user has been created yet. */
 export type SeriesCaller = SeriesPrincipal | "nobody";
 
 export interface SeriesAccessOptions {
-  readonly users: Users;
+  readonly users: UserStore;
   readonly keys: Pick<SeriesApiKeys, "find" | "onDropped">;
   readonly catalog: { database(name: string): SeriesDatabase | undefined };
   readonly clock: Pick<Clock, "now">;
@@ -49,7 +49,7 @@ export class SeriesAccess {
     this.#isRequired = true;
   }
 
-  /** Verifies a password as Users.verify() does. Await this before calling authenticate(). */
+  /** Verifies a password as UserStore.verify() does. Await this before calling authenticate(). */
   verify(credentials: SeriesCredentials, client: string): Promise<void> | undefined {
     const { users } = this.#options;
     if (credentials.kind !== "password" || this.#isOpenToAll) return undefined;

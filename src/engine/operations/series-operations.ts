@@ -17,24 +17,24 @@ import type {
 import type { Point } from "../series/results/point-lines.ts";
 import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
 import {
-  anyValue,
+  anyValueShape,
   objectWithFields,
-  object,
+  objectShape,
   oneOf,
   optional,
   orNull,
   shapeError,
   abortSignalShape,
-  text,
+  textShape,
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
 
 /** The contents of `tags` and `fields` are validated when the point is converted to a line. */
 const pointFields: FieldShapes<Point> = {
-  measurement: text,
-  tags: optional(object),
-  fields: object,
-  time: optional(anyValue),
+  measurement: textShape,
+  tags: optional(objectShape),
+  fields: objectShape,
+  time: optional(anyValueShape),
 };
 const point = objectWithFields<Point>(pointFields);
 const pointNames = new Set(Object.keys(pointFields));
@@ -46,7 +46,7 @@ function isPoint(given: unknown): boolean {
   if (typeof given !== "object" || given === null) return false;
   for (const name in given) if (!pointNames.has(name)) return point.accepts(given);
   const { tags, fields: values } = given as Partial<Point>;
-  return object.accepts(values) && tags !== null;
+  return objectShape.accepts(values) && tags !== null;
 }
 
 /** Accepts an array of points, or line protocol. */
@@ -64,17 +64,20 @@ const input: Shape = {
 const write = defineCallSignature({
   input,
   options: orNull(
-    objectWithFields<SeriesWriteOptions>({ policy: optional(text), precision: optional(text) }),
+    objectWithFields<SeriesWriteOptions>({
+      policy: optional(textShape),
+      precision: optional(textShape),
+    }),
   ),
 });
 
 const query = {
-  params: optional(object),
-  policy: optional(text),
+  params: optional(objectShape),
+  policy: optional(textShape),
   times: optional(oneOf(["ms", "ns"])),
 };
 const run = defineCallSignature({
-  text,
+  text: textShape,
   options: optional(
     objectWithFields<SeriesRunOptions>({ ...query, signal: orNull(abortSignalShape) }),
   ),
@@ -86,16 +89,22 @@ export const withSeriesArgumentChecks = withArgumentChecks<SeriesApi>("series()"
   query: run,
   rows: withSynchronousResult(run),
   stream: defineCallSignature({
-    text,
-    options: optional(objectWithFields<SeriesStreamOptions>({ ...query, token: optional(text) })),
+    text: textShape,
+    options: optional(
+      objectWithFields<SeriesStreamOptions>({ ...query, token: optional(textShape) }),
+    ),
   }),
   createDatabase: defineCallSignature(),
   keys: {
     create: defineCallSignature({
-      key: objectWithFields<NewKey>({ name: text, access: text, pattern: optional(text) }),
+      key: objectWithFields<NewKey>({
+        name: textShape,
+        access: textShape,
+        pattern: optional(textShape),
+      }),
     }),
     list: defineCallSignature(),
-    revoke: defineCallSignature({ name: text }),
+    revoke: defineCallSignature({ name: textShape }),
   },
 });
 

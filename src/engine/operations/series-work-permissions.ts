@@ -11,13 +11,13 @@ import type {
 } from "../series/results/task-owners.ts";
 import { consumerAccessRequests } from "./guarded-events.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
-import type { Account, Users } from "../auth/users.ts";
+import type { Account, UserStore } from "../auth/users.ts";
 
 export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
-  readonly #users: Users;
+  readonly #users: UserStore;
   readonly #catalog: { database(name: string): SeriesDatabase | undefined };
 
-  constructor(users: Users, catalog: { database(name: string): SeriesDatabase | undefined }) {
+  constructor(users: UserStore, catalog: { database(name: string): SeriesDatabase | undefined }) {
     this.#users = users;
     this.#catalog = catalog;
   }
@@ -50,7 +50,7 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
  * clients.
  */
 export function mayConsume(
-  users: Pick<Users, "default">,
+  users: Pick<UserStore, "default">,
   account: Account,
   topic: string,
 ): boolean {

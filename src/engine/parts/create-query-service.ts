@@ -3,7 +3,7 @@ import { executeSelect } from "../../influxql/execute-select.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 import type { SeriesUsers } from "../series/access/series-users.ts";
-import type { Users } from "../auth/users.ts";
+import type { UserStore } from "../auth/users.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 import type { LimitEnforcer } from "../limits/limits.ts";
 import type { QueryMemory } from "../series/results/query-memory.ts";
@@ -27,7 +27,7 @@ const changesPolicies: ReadonlySet<string> = new Set<DdlStatementKind>([
  * when a query runs.
  */
 interface Services {
-  readonly users: Users;
+  readonly users: UserStore;
   readonly limits: LimitEnforcer;
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;

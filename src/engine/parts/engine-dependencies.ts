@@ -8,7 +8,7 @@ import type { FollowerRows } from "../../shard/follower-shard.ts";
 import type { LeaderShardOptions } from "../../shard/shard-options.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import type { SpillFiles } from "../common/spill-files.ts";
+import type { SpillFileManager } from "../common/spill-files.ts";
 import type { SendPoints } from "../series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../common/settings.ts";
 
@@ -30,7 +30,7 @@ export interface EngineDependencies {
   /** The disk that holds the log and the base tree. It is absent for an in-memory database. */
   readonly disk?: DiskSpace | undefined;
   /** Temporary files for sorts and groups that exceed memory. Without them, such queries fail. */
-  readonly spillFiles?: SpillFiles | undefined;
+  readonly spillFiles?: SpillFileManager | undefined;
   /** Sends the points of time-series subscriptions. Without it, subscriptions send nothing. */
   readonly sendPoints?: SendPoints | undefined;
   /**
@@ -56,5 +56,5 @@ export interface FollowerEngineDependencies extends Pick<
   "base" | "clock" | "random" | "settings" | "metrics" | "warn"
 > {
   readonly rows: FollowerRows;
-  readonly spillFiles?: SpillFiles | undefined;
+  readonly spillFiles?: SpillFileManager | undefined;
 }

@@ -6,28 +6,28 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { FollowerShard } from "../../shard/follower-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { Documents } from "../documents/documents.ts";
+import { DocumentService } from "../documents/documents.ts";
 import type { NamespaceEventsApi } from "../events/events-service.ts";
 import type { NamespaceKeysOptions } from "../library/namespace-keys.ts";
-import { createTransactionScope } from "../library/transaction-scope.ts";
+import { createSyncTransactionApi } from "../library/transaction-scope.ts";
 import { bindingAccessRequests, backgroundWorkDenial } from "../operations/binding-permissions.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import { SeriesAccess } from "../operations/series-access.ts";
 import { SeriesApiKeys } from "../series/access/series-keys.ts";
 import { SeriesUsers } from "../series/access/series-users.ts";
-import { Users } from "../auth/users.ts";
+import { UserStore } from "../auth/users.ts";
 import { SeriesTaskAuthorizer } from "../operations/series-work-permissions.ts";
 import { AdminService } from "../admin/admin-service.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
-import { DocumentBindings } from "../documents/bindings/document-bindings.ts";
-import { BucketsLibrary } from "../documents/library/buckets-library.ts";
-import type { CoreTransactionScope } from "../library/database-api.ts";
+import { TopicToBucketBindingManager } from "../documents/bindings/document-bindings.ts";
+import { BucketApiFactory } from "../documents/library/buckets-library.ts";
+import type { SyncTransactionWithoutJobs } from "../library/database-api.ts";
 import { EventsService } from "../events/events-service.ts";
-import { SharedKeyState } from "../keys/shared-key-state.ts";
-import { KeyspaceEvents } from "../keys/keyspace-events.ts";
+import { SharedKeyspaceServices } from "../keys/shared-key-state.ts";
+import { KeyspaceEventPublisher } from "../keys/keyspace-events.ts";
 import { NamespacesService } from "../keys/namespaces-service.ts";
 import { PubSub } from "../keys/pubsub.ts";
-import { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/throttled-warnings.ts";
 import { LuaScripts } from "../scripts/scripts.ts";
 import { Session } from "../sessions/session.ts";
 import { QueryMemory } from "../series/results/query-memory.ts";
@@ -40,11 +40,11 @@ import { SeriesWriteService } from "../series/results/write-service.ts";
 import { queryLimits, seriesCardinalityLimits, topicDefaults } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { SyncTransactionRunner } from "../library/transact.ts";
-import { ZMapWatches } from "../keys/zmap-watches.ts";
+import { ZMapWatchRegistry } from "../keys/zmap-watches.ts";
 import { MonitorService } from "../monitor/monitors.ts";
 import { LimitEnforcer } from "../limits/limits.ts";
 import { closeEngineDependencies } from "./open-parts.ts";
-import { protectPreparedTransactions } from "../layout/protect-prepared.ts";
+import { blockDocumentWritesForRecovery } from "../layout/protect-prepared.ts";
 import type { MonitorServiceDependencies } from "../monitor/monitors.ts";
 import { Webhooks } from "../webhooks/webhooks.ts";
 import type { WebhooksDependencies } from "../webhooks/webhooks.ts";
@@ -62,10 +62,10 @@ interface ServicesHost {
 
 export class EngineServices {
   readonly admin: AdminService;
-  readonly users: Users;
+  readonly users: UserStore;
   readonly scripts: LuaScripts;
   readonly pubsub = new PubSub();
-  readonly keyspaceEvents = new KeyspaceEvents(this.pubsub);
+  readonly keyspaceEvents = new KeyspaceEventPublisher(this.pubsub);
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
   readonly seriesUsers: SeriesUsers;
@@ -73,17 +73,17 @@ export class EngineServices {
   readonly seriesAccess: SeriesAccess;
   readonly queries: QueryService;
   readonly seriesWork: SeriesTasks;
-  readonly documents: Documents;
-  readonly buckets: BucketsLibrary;
-  readonly documentBindings: DocumentBindings;
+  readonly documents: DocumentService;
+  readonly buckets: BucketApiFactory;
+  readonly documentBindings: TopicToBucketBindingManager;
   readonly monitors: MonitorService;
   readonly webhooks: Webhooks;
   readonly limits: LimitEnforcer;
   #retention: RetentionEnforcer | undefined;
   readonly namespaces: NamespacesService;
-  readonly zmapWatches: ZMapWatches;
+  readonly zmapWatches: ZMapWatchRegistry;
   readonly events: EventsService;
-  readonly #keys: SharedKeyState;
+  readonly #keys: SharedKeyspaceServices;
   readonly transactor: SyncTransactionRunner;
   readonly #parts: EngineDependencies;
   readonly #shard: Shard;
@@ -93,27 +93,27 @@ export class EngineServices {
    */
   readonly keysShard: Shard;
   readonly #model: EventsModel;
-  readonly #warnings: ThrottledWarnings;
+  readonly #warnings: WarningThrottle;
   readonly queryMemory: QueryMemory;
 
   constructor(parts: EngineDependencies, running: StartedShard, host: ServicesHost) {
     this.#parts = parts;
-    this.#warnings = new ThrottledWarnings(parts);
+    this.#warnings = new WarningThrottle(parts);
     this.#shard = running.shard;
     this.keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
     this.namespaces = this.#openNamespaces();
     this.queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
-    this.documents = new Documents({
+    this.documents = new DocumentService({
       ...parts,
       memory: this.queryMemory,
       shard: this.keysShard,
       namespaceName: (id) => this.namespaces.pathOf(id),
     });
-    this.zmapWatches = new ZMapWatches(this.keysShard);
-    this.users = new Users(this.keysShard, parts.random, parts.queryClock ?? parts.clock);
+    this.zmapWatches = new ZMapWatchRegistry(this.keysShard);
+    this.users = new UserStore(this.keysShard, parts.random, parts.queryClock ?? parts.clock);
     this.scripts = new LuaScripts(this.keysShard, parts);
-    this.#keys = new SharedKeyState({
+    this.#keys = new SharedKeyspaceServices({
       ...parts,
       shard: this.keysShard,
       events: this.keyspaceEvents,
@@ -128,14 +128,14 @@ export class EngineServices {
         isOfDocuments: (id, name) => this.documentBindings.has(id, name),
       },
     });
-    const scopeOf = (tx: Transaction): CoreTransactionScope => {
+    const scopeOf = (tx: Transaction): SyncTransactionWithoutJobs => {
       const model = this.#model;
       const buckets = this.buckets;
       const series = this.seriesWrites;
-      return createTransactionScope(tx, { keys: this.keyParts, model, buckets, series });
+      return createSyncTransactionApi(tx, { keys: this.keyParts, model, buckets, series });
     };
     this.transactor = new SyncTransactionRunner({ ...parts, shard: running.shard, scopeOf });
-    this.buckets = new BucketsLibrary({
+    this.buckets = new BucketApiFactory({
       documents: this.documents,
       openSession: () => this.openSession(),
       checkOutside: () => this.transactor.checkOutside(),
@@ -185,7 +185,7 @@ export class EngineServices {
     // closed.
     if (this.#parts.ignoresQuotas !== true) this.limits.start();
     this.seriesWork.start();
-    protectPreparedTransactions(this.keysShard);
+    blockDocumentWritesForRecovery(this.keysShard);
     this.documents.start();
     this.documentBindings.start();
     this.monitors.start();
@@ -252,8 +252,8 @@ export class EngineServices {
     });
   }
 
-  #openBindings(running: StartedShard): DocumentBindings {
-    return new DocumentBindings({
+  #openBindings(running: StartedShard): TopicToBucketBindingManager {
+    return new TopicToBucketBindingManager({
       ...this.#parts,
       ...running,
       users: this.users,

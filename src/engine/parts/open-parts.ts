@@ -11,7 +11,7 @@ import { readShardIdentity } from "../layout/rows.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 import type { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
 import { createEventsModelListener } from "../events/model-listener.ts";
-import { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/throttled-warnings.ts";
 import { topicDefaults } from "../common/settings.ts";
 
 /**
@@ -28,7 +28,7 @@ export async function closeEngineDependencies(parts: EngineDependencies): Promis
 export function buildShardOptions(parts: EngineDependencies): ShardOptions {
   const { log, base, clock, disk, settings, metrics, warn } = parts;
   let flushError: string | undefined;
-  const rare = new ThrottledWarnings(parts);
+  const rare = new WarningThrottle(parts);
   return {
     log,
     base,

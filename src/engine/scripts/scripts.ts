@@ -14,7 +14,7 @@ import type { Random } from "../../ports/random.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/throttled-warnings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { Session } from "../sessions/session.ts";
 import { LuaFunctions } from "./functions.ts";
@@ -87,7 +87,7 @@ export class LuaScripts {
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #gauges: ResourceGauges;
-  readonly #warnings: ThrottledWarnings;
+  readonly #warnings: WarningThrottle;
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */
   readonly #cache = new Map<string, Cached>();
@@ -99,7 +99,7 @@ export class LuaScripts {
   #last: Script | undefined;
 
   constructor(shard: Shard, parts: LuaScriptsDependencies) {
-    const warnings = new ThrottledWarnings(parts);
+    const warnings = new WarningThrottle(parts);
     this.#warnings = warnings;
     this.#shard = shard;
     this.#random = parts.random;

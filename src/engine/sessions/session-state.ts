@@ -6,7 +6,7 @@ import type { WallTimeMs } from "../../base/ids.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { ExpectedNamespace } from "../keys/expected-namespace.ts";
+import type { ExpectedNamespaceResolution } from "../keys/expected-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { InterruptibleOperations } from "./interruptions.ts";
 import { SessionReadVisibility } from "./visibility.ts";
@@ -24,7 +24,7 @@ export class SessionState {
    * With several shards, a namespace that was resolved elsewhere and replaces the lookup in the
    * local store. See expected-namespace.ts.
    */
-  assumed: ExpectedNamespace | undefined;
+  assumed: ExpectedNamespaceResolution | undefined;
   /** The path of each namespace that the transaction has taken from `assumed`, by namespace id. */
   readonly assumedPaths = new Map<number, string>();
   /** The names of the namespaces that the transaction has used, for messages about conflicts. */

@@ -19,7 +19,7 @@ import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
 import type { TransactionFootprint, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import { describeRow } from "../common/row-name.ts";
 import type { CallContext } from "./call-context.ts";
 import type { SessionState } from "./session-state.ts";
@@ -29,7 +29,7 @@ interface SessionTransactionsDependencies {
   readonly clock: Clock;
   readonly namespaces: NamespacesService;
   readonly metrics: EngineMetrics;
-  readonly warnings: ThrottledWarnings;
+  readonly warnings: WarningThrottle;
 }
 
 /** The members of Session that its transactions use. */

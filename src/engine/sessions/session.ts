@@ -19,12 +19,12 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { requireLiveNamespace } from "../keys/expected-namespace.ts";
-import type { ExpectedNamespace } from "../keys/expected-namespace.ts";
-import type { KeyWaiters } from "../keys/key-waiters.ts";
-import type { SharedKeyState } from "../keys/shared-key-state.ts";
+import type { ExpectedNamespaceResolution } from "../keys/expected-namespace.ts";
+import type { KeyWaiterRegistry } from "../keys/key-waiters.ts";
+import type { SharedKeyspaceServices } from "../keys/shared-key-state.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import { SessionKeyContext } from "../keys/session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -33,17 +33,17 @@ import { NamespaceLookup } from "./namespace-lookup.ts";
 import { SessionState } from "./session-state.ts";
 import { SessionTransactions } from "./session-transactions.ts";
 import { SessionWatches } from "./session-watches.ts";
-import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
+import type { ZMapWatch, ZMapWatchRegistry } from "../keys/zmap-watches.ts";
 
 /** The engine services that a session depends on. */
 export interface SessionHost {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly keys: SharedKeyState;
+  readonly keys: SharedKeyspaceServices;
   readonly namespaces: NamespacesService;
-  readonly zmapWatches: ZMapWatches;
+  readonly zmapWatches: ZMapWatchRegistry;
   readonly metrics: EngineMetrics;
-  readonly warnings: ThrottledWarnings;
+  readonly warnings: WarningThrottle;
 }
 
 /** Begins and ends a session's transactions: the session itself, or a cross-shard coordinator. */
@@ -56,7 +56,7 @@ export class Session {
   readonly #keys: SessionKeyContext;
   /** The namespace service. Changes to the namespace tree must be made inside writeApart(). */
   readonly namespaces: NamespacesService;
-  readonly #zmapWatches: ZMapWatches;
+  readonly #zmapWatches: ZMapWatchRegistry;
   readonly #metrics: EngineMetrics;
   /** A description of the session's client, for log messages. */
   owner = "A session";
@@ -113,11 +113,11 @@ export class Session {
   }
 
   /** The namespace to use instead of a local lookup. See SessionState.assumed. */
-  get assumed(): ExpectedNamespace | undefined {
+  get assumed(): ExpectedNamespaceResolution | undefined {
     return this.#state.assumed;
   }
 
-  set assumed(namespace: ExpectedNamespace | undefined) {
+  set assumed(namespace: ExpectedNamespaceResolution | undefined) {
     this.#state.assumed = namespace;
   }
 
@@ -173,7 +173,7 @@ export class Session {
     return this.#keys;
   }
 
-  get waiters(): KeyWaiters {
+  get waiters(): KeyWaiterRegistry {
     return this.#keys.watcher.waiters;
   }
 

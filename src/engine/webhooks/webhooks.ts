@@ -23,10 +23,10 @@ import type { Shard } from "../../shard/shard.ts";
 import { bindingRunAsUser, backgroundWorkDenial } from "../operations/binding-permissions.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import { consumerAccessRequests } from "../operations/guarded-events.ts";
-import type { Account, Users } from "../auth/users.ts";
-import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
+import type { Account, UserStore } from "../auth/users.ts";
+import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import type { EventsApi, EventWorker } from "../events/events-api.ts";
-import { MonitorViewer } from "../monitor/viewer.ts";
+import { MonitorAccessFilter } from "../monitor/viewer.ts";
 import { normalizeCustomHeaders } from "./custom-headers.ts";
 import { postEvent } from "./post-event.ts";
 import type { WebhookContext } from "./post-event.ts";
@@ -48,8 +48,8 @@ export interface WebhooksDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly model: EventsModel;
-  readonly users: Users;
-  readonly warnings: ThrottledWarnings;
+  readonly users: UserStore;
+  readonly warnings: WarningThrottle;
   readonly warn: (message: string) => void;
   readonly eventsOf: (namespace: string) => EventsApi;
   readonly namespaceName: (id: number) => string | undefined;
@@ -238,16 +238,16 @@ export class Webhooks {
     });
   }
 
-  #allowedToChange(caller: WebhookCaller, { topic, group }: TopicAndGroup): MonitorViewer {
+  #allowedToChange(caller: WebhookCaller, { topic, group }: TopicAndGroup): MonitorAccessFilter {
     const viewer = this.#viewerOf(caller);
     viewer.require("createGroup", topic);
     checkWellFormedUnicode("Group", group);
     return viewer;
   }
 
-  #viewerOf(caller: WebhookCaller): MonitorViewer {
+  #viewerOf(caller: WebhookCaller): MonitorAccessFilter {
     const { model, namespaceId } = this.#parts;
-    return new MonitorViewer({
+    return new MonitorAccessFilter({
       ...caller,
       model,
       namespaceId: () => namespaceId(caller.namespace),

@@ -5,7 +5,7 @@ import {
   checkShape,
   objectWithFields,
   functionShape,
-  number,
+  numberShape,
   optional,
 } from "../../engine/common/shape.ts";
 import { checkDelay } from "../../engine/events/check-delay.ts";
@@ -16,7 +16,7 @@ import { checkWorkflowName } from "./run-record.ts";
 
 const workflowOptions = objectWithFields<WorkflowOptions<unknown>>({
   schema: schemaShape,
-  retentionMs: optional(number),
+  retentionMs: optional(numberShape),
 });
 
 /** Defines a workflow. A definition belongs to no database. */

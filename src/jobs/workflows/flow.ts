@@ -5,9 +5,9 @@ import {
   checkShape,
   objectWithFields,
   functionShape,
-  number,
+  numberShape,
   optional,
-  text,
+  textShape,
 } from "../../engine/common/shape.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import { checkDelay } from "../../engine/events/check-delay.ts";
@@ -40,8 +40,8 @@ export interface FlowHost {
 }
 
 const waitOptions = objectWithFields<WaitOptions>({
-  timeoutMs: optional(number),
-  name: optional(text),
+  timeoutMs: optional(numberShape),
+  name: optional(textShape),
 });
 
 export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {

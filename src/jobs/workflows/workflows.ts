@@ -5,11 +5,11 @@ import {
   checkShape,
   objectWithFields,
   functionShape,
-  number,
+  numberShape,
   oneOf,
   optional,
-  positiveInt32,
-  text,
+  positiveInt32Shape,
+  textShape,
 } from "../../engine/common/shape.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import type { Handle, JobWorkOptions } from "../../engine/library/jobs-api.ts";
@@ -36,14 +36,14 @@ import { checkWorkflowName, workflowStorageName } from "./run-record.ts";
 import { startWorkflowWorker } from "./workflow-worker.ts";
 
 const workOptions = objectWithFields<Pick<JobWorkOptions, "concurrency" | "onFailure">>({
-  concurrency: optional(number),
+  concurrency: optional(numberShape),
   onFailure: optional(functionShape),
 });
 
 const runQuery = objectWithFields<WorkflowRunQuery>({
   state: optional(oneOf(["running", "waiting", "completed", "failed", "cancelled"])),
-  limit: optional(positiveInt32),
-  after: optional(text),
+  limit: optional(positiveInt32Shape),
+  after: optional(textShape),
 });
 
 /** The workflow operations that run inside a transaction. */

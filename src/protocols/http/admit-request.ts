@@ -3,18 +3,18 @@
  * counts towards the connection limit only while it has a request in progress.
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { LimitEnforcer, RequestScope } from "../../engine/limits/limits.ts";
-import { CountedConnection } from "../../engine/limits/counted-connection.ts";
+import type { LimitEnforcer, RequestSenderAndTarget } from "../../engine/limits/limits.ts";
+import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
 import type { HttpBackend } from "./route.ts";
 
 interface BusyConnection {
-  readonly slot: CountedConnection;
+  readonly slot: ConnectionLimitSlot;
   requests: number;
 }
 
 export interface AdmitRequestOptions {
   readonly limits: LimitEnforcer;
-  readonly place: RequestScope;
+  readonly place: RequestSenderAndTarget;
   /** The size of the body, as far as it is known before the body is read. */
   readonly bodyBytes: number;
 }
@@ -42,7 +42,7 @@ export function admitRequest(
 function connectionOf(socket: FastifyRequest["socket"]): BusyConnection {
   const known = connections.get(socket);
   if (known !== undefined) return known;
-  const connection = { slot: new CountedConnection(), requests: 0 };
+  const connection = { slot: new ConnectionLimitSlot(), requests: 0 };
   connections.set(socket, connection);
   // Pipelined responses that are still queued get no close event, so listen on the socket too.
   socket.once("close", () => connection.slot.leave());

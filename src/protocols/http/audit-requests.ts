@@ -5,7 +5,7 @@ import { withEventAuditing } from "../../engine/operations/audited-events.ts";
 import { formatAuditFields } from "../../engine/operations/audit-texts.ts";
 import { hiddenText } from "../../engine/operations/payload-permissions.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import { defaultUser } from "../../engine/auth/users.ts";
+import { defaultUserName } from "../../engine/auth/users.ts";
 import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
 import { workflowStorageName } from "../../jobs/workflows/run-record.ts";
 import { isFromConsole } from "./console/page-site.ts";
@@ -137,6 +137,6 @@ function actorOf({ headers }: FastifyRequest, backend: HttpBackend): AuditActor 
   const credentials = parseSeriesCredentials(new Map(), headers.authorization);
   // If time series need no password, any user name is treated as the default user.
   const isNamed = "name" in credentials && seriesAccess?.isProtected === true;
-  const name = (caller ?? sender)?.account?.name ?? (isNamed ? credentials.name : defaultUser);
+  const name = (caller ?? sender)?.account?.name ?? (isNamed ? credentials.name : defaultUserName);
   return { name, isAtConsole: isFromConsole(headers) };
 }

@@ -8,7 +8,7 @@ import fastify from "fastify";
 import type { FastifyInstance, FastifyRequest, RouteOptions } from "fastify";
 import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { authenticateHeader, verifyHeader } from "../../engine/auth/request-auth.ts";
+import { authenticateHeader, preverifyHeaderPassword } from "../../engine/auth/request-auth.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { ClientRegistry } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
@@ -263,7 +263,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       if (isSeriesRoute(each)) {
         await seriesAccess?.verify(parseSeriesCredentials(new Map(), authorization), client);
       } else if (users !== undefined && each.path.startsWith("/api/")) {
-        await verifyHeader(users, authorization, client);
+        await preverifyHeaderPassword(users, authorization, client);
         if (hasLargeBody(request.headers)) authenticateHeader(users, authorization, client);
       }
       if (limits?.isOn !== true || each.isUnlimited === true) return;

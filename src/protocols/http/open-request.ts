@@ -10,7 +10,7 @@ import { consumerAccessRequests } from "../../engine/operations/guarded-events.t
 import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import type { UserChange, Users } from "../../engine/auth/users.ts";
+import type { UserChange, UserStore } from "../../engine/auth/users.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Client, ClientRegistry, ConsumedTopic } from "../clients.ts";
 import { namespaceParameter } from "./route.ts";
@@ -19,7 +19,7 @@ export interface OpenRequestsOptions {
   readonly clients: ClientRegistry;
   readonly clock: Clock;
   /** The user accounts. If omitted, every client has all permissions. */
-  readonly users?: Users | undefined;
+  readonly users?: UserStore | undefined;
 }
 
 /** The time that a request gets to finish after its user was deleted or lost access. */

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { NodeStream } from "../../cluster/node-stream.ts";
+import { InterNodeStream } from "../../cluster/node-stream.ts";
 import { routeGatewayRequests } from "./gateway-requests.ts";
 
 /** Starts a server that echoes its name and the request. The path /gone closes the connection. */
@@ -51,7 +51,7 @@ test("a gateway serves high-volume requests locally and proxies the rest", async
 
 test("the last response of a leader that closes the connection arrives whole", async (t) => {
   const front = await named(t, "front");
-  const connectTo = async (parts: readonly string[]): Promise<NodeStream> => {
+  const connectTo = async (parts: readonly string[]): Promise<InterNodeStream> => {
     const head = `HTTP/1.1 200 OK\r\ncontent-length: ${parts.join("").length}\r\n\r\n`;
     // NATS delivers these frames together.
     const answer = (): void => {
@@ -63,7 +63,13 @@ test("the last response of a leader that closes the connection arrives whole", a
       stream.receive({ kind: "reset", place, payload: Buffer.alloc(0) });
     };
     const send = ({ place }: { place: number }) => void (place === 0 && setImmediate(answer));
-    const stream = new NodeStream({ node: "a", ends: {}, isOurs: true, send, onClose: () => {} });
+    const stream = new InterNodeStream({
+      node: "a",
+      ends: {},
+      isOurs: true,
+      send,
+      onClose: () => {},
+    });
     return stream;
   };
   let parts: string[] = [];

@@ -21,7 +21,7 @@ import { parseSeriesCredentials } from "../../engine/series/access/series-creden
 import { userPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
-import type { RequestScope } from "../../engine/limits/limits.ts";
+import type { RequestSenderAndTarget } from "../../engine/limits/limits.ts";
 import { browserContextOf } from "./console/browser-checks.ts";
 import {
   standaloneClusterView,
@@ -167,7 +167,7 @@ export function limitScopeOf(
   { path }: Route,
   request: FastifyRequest,
   { users, seriesAccess }: HttpBackend,
-): RequestScope | undefined {
+): RequestSenderAndTarget | undefined {
   const { authorization } = request.headers;
   if (isSeriesRoute({ path })) {
     const credentials = parseSeriesCredentials(new Map(), authorization);

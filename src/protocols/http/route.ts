@@ -15,7 +15,7 @@ import type { OperationArguments, Operation } from "../../engine/operations/oper
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { LoginSession } from "../../engine/auth/logins.ts";
-import type { Users } from "../../engine/auth/users.ts";
+import type { UserStore } from "../../engine/auth/users.ts";
 import type { BackupEndPosition } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
@@ -52,7 +52,7 @@ export interface HttpBackend {
   /** Returns the events API of a namespace. If omitted, only the namespace "global" exists. */
   eventsOf?(namespace: string): EventsApi & ConsumersApi;
   /** The user accounts. If omitted, every client has all permissions. */
-  readonly users?: Users;
+  readonly users?: UserStore;
   /** The service that manages time-series API keys, if the server supports them. */
   readonly seriesKeys?: ApiKeyOperations;
   /** The access control for time series. If omitted, every client may manage API keys. */

@@ -23,8 +23,8 @@ import type {
   EncodedDelivery,
   EncodedEventsApi,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -35,10 +35,10 @@ import { toHttpError } from "./http-errors.ts";
 /** The amount of unsent text at which deliveries pause. */
 const waitingBytesMax = 64 * 1024;
 
-export class SubscriptionStream implements EncodedSubscriber {
-  readonly origin: EncodedSubscriber["origin"];
+export class SubscriptionStream implements EncodedEventSubscriber {
+  readonly origin: EncodedEventSubscriber["origin"];
   readonly #body = new PassThrough({ highWaterMark: waitingBytesMax });
-  #subscription: EncodedSubscription | undefined;
+  #subscription: EncodedEventSubscription | undefined;
   /** A delivery that arrived before open() finished. */
   #early: EncodedDelivery | undefined;
 
@@ -86,7 +86,7 @@ export class SubscriptionStream implements EncodedSubscriber {
     this.#end(toHttpError(new CronosError("CLOSED", `Subscription ended: ${reason}`)).body);
   }
 
-  #start(subscription: EncodedSubscription, clock: Clock): void {
+  #start(subscription: EncodedEventSubscription, clock: Clock): void {
     this.#subscription = subscription;
     const body = this.#body;
     const heart = startHeartbeat(body, clock, ": still here\n\n");

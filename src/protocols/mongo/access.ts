@@ -1,7 +1,7 @@
 /** Maps MongoDB commands to engine operations (engine/operations), and checks their permissions. */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminAccessRequest } from "../../engine/auth/admin-request.ts";
-import { replicaSetRule } from "../../engine/auth/roles.ts";
+import { allowReplicaSetCommandsRule } from "../../engine/auth/roles.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Operation, OperationScope } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -51,7 +51,7 @@ export function withAccessDetails(
 
 export const replicaSetOperation: OperationsOfCall = (call) => {
   return serverOperation("info")(call).map((each) =>
-    withAccessDetails(each, { rules: [replicaSetRule] }),
+    withAccessDetails(each, { rules: [allowReplicaSetCommandsRule] }),
   );
 };
 

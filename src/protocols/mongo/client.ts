@@ -2,7 +2,7 @@
 import type { AccessDenial } from "../../engine/auth/access-request.ts";
 import { isPasswordless } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
-import { CountedConnection } from "../../engine/limits/counted-connection.ts";
+import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -47,7 +47,7 @@ export class MongoClient implements Client {
   readonly protocol = "mongo";
   readonly isSubscribed = false;
   readonly consumes = [];
-  readonly slot = new CountedConnection();
+  readonly slot = new ConnectionLimitSlot();
   readonly server: MongoServer;
   readonly connection: ClientConnection;
   /** The engine session of the last command outside a transaction. */

@@ -8,7 +8,7 @@
 import { Binary, Timestamp } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { Documents } from "../../engine/documents/documents.ts";
+import type { DocumentService } from "../../engine/documents/documents.ts";
 import type { Clock } from "../../ports/clock.ts";
 
 const noSignature: ReadonlyMap<string, BsonValue> = new Map<string, BsonValue>([
@@ -25,7 +25,7 @@ export function timestampToMs({ seconds, increment }: Timestamp): number {
   return seconds * 1000 + Math.min(999, Math.max(0, increment - 1));
 }
 
-type ChangeTimes = Pick<Documents, "startTimeOf">;
+type ChangeTimes = Pick<DocumentService, "startTimeOf">;
 
 export class ClusterTime {
   readonly #clock: Clock;

@@ -14,7 +14,7 @@ import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
-import { takeUnseenChangeTime } from "../../engine/documents/unseen-changes.ts";
+import { popOldestMissedChangeTime } from "../../engine/documents/unseen-changes.ts";
 import { checkAccess, operationsOf, includesWrite } from "./access.ts";
 import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
@@ -346,7 +346,7 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
-    const unseenSince = takeUnseenChangeTime(context);
+    const unseenSince = popOldestMissedChangeTime(context);
     const at = isWrite ? begunAt : begunAt && Math.min(begunAt, unseenSince);
     return { document: encodeReply(answer, server.time.fields(at)), context };
   });

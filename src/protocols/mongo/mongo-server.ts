@@ -4,9 +4,9 @@
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { Users } from "../../engine/auth/users.ts";
+import type { UserStore } from "../../engine/auth/users.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
-import type { Documents } from "../../engine/documents/documents.ts";
+import type { DocumentService } from "../../engine/documents/documents.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -32,8 +32,8 @@ const CLIENTS_MAX = 10_000;
 
 /** The part of the engine that the listener uses. */
 export interface MongoEngine extends Partial<StatsSource> {
-  readonly users: Users;
-  readonly documents?: Documents;
+  readonly users: UserStore;
+  readonly documents?: DocumentService;
   /** The rate limits and quotas. If omitted, commands are not limited. */
   readonly limits?: LimitEnforcer | undefined;
   openSession(): Session;
@@ -134,7 +134,7 @@ export class MongoServer {
     this.topology = cluster && new Topology({ clock, random, cluster, isFront, ...own });
   }
 
-  get documents(): Documents {
+  get documents(): DocumentService {
     const { documents } = this.engine;
     if (documents !== undefined) return documents;
     throw mqlError("CommandNotSupported", "This database has no documents");

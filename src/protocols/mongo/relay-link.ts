@@ -2,7 +2,7 @@
  * Carries MongoDB commands between processes; see relay.ts. It is created before the listener,
  * because services must be registered before the processes connect to each other.
  */
-import type { ServiceHandlers, Links, LinkService } from "../../cluster/links.ts";
+import type { ShardRpcHandlers, ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import type { ProcessStatus } from "./traffic.ts";
 import type { RequestMessage } from "./wire/message.ts";
 
@@ -26,14 +26,14 @@ export interface RelayCalls {
 }
 
 export class RelayLink {
-  readonly links: Links;
-  readonly service: LinkService<RelayCalls>;
+  readonly links: ShardLinkManager;
+  readonly service: ShardRpcClient<RelayCalls>;
   /** Installs the handlers. Incoming calls wait until the listener has called this. */
-  serve: (handlers: ServiceHandlers<RelayCalls>) => void = () => {};
+  serve: (handlers: ShardRpcHandlers<RelayCalls>) => void = () => {};
   readonly #running = new Map<Promise<Buffer>, readonly [process: number, client: number]>();
 
-  constructor(links: Links) {
-    const served = new Promise<ServiceHandlers<RelayCalls>>((resolve) => (this.serve = resolve));
+  constructor(links: ShardLinkManager) {
+    const served = new Promise<ShardRpcHandlers<RelayCalls>>((resolve) => (this.serve = resolve));
     this.links = links;
     this.service = links.offer<RelayCalls>("mongo", {
       run: async (from, command) => (await served).run(from, command),

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { RespConnection } from "../../../test/support/resp-connection.ts";
 import { respDatabase } from "../../../test/support/resp-database.ts";
-import { UserPermissions, newUserState } from "../../engine/auth/access.ts";
+import { UserPermissions, initialUserState } from "../../engine/auth/access.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
 import { findCommandDenial } from "./access.ts";
 import { commandTable } from "./commands.ts";
@@ -282,7 +282,7 @@ test("checkAccess: key rules also apply to ordered map keys and event topics", a
  * Lists the commands and subcommands that these rules allow on keys outside the user's patterns.
  */
 function allowedCommands(state: Partial<StoredUserState>): readonly string[] {
-  const access = new UserPermissions({ ...newUserState, commands: ["+@all"], ...state });
+  const access = new UserPermissions({ ...initialUserState, commands: ["+@all"], ...state });
   const account = { name: "bob", access, refused: () => {} };
   const session = { namespaceName: "global", namespacesBelow: () => [] };
   const specs = [...commandTable.all].flatMap((spec) => {

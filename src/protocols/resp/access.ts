@@ -7,9 +7,9 @@ import type { AccessRequest, AccessDenial } from "../../engine/auth/access-reque
 import { consumePermissions } from "../../engine/operations/event-operations.ts";
 import { beginExclusiveAccessRequest } from "../../engine/auth/exclusive-request.ts";
 import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
-import type { KeyAccessCommand } from "../../engine/auth/key-use.ts";
+import type { CommandAccessTraits } from "../../engine/auth/key-use.ts";
 import { functionLibraryAccessRequest } from "../../engine/auth/library-request.ts";
-import { namespacePermissions } from "../../engine/auth/namespace-access.ts";
+import { namespaceCommandPermissions } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
@@ -158,7 +158,7 @@ function requestFor(wish: CommandAttempt): AccessRequest {
 export function keyAccessOptions(
   name: string,
   args: readonly Buffer[],
-): Pick<KeyAccessCommand, "getsOld" | "getsOnly"> {
+): Pick<CommandAccessTraits, "getsOld" | "getsOnly"> {
   if (name === "set") return { getsOld: args.slice(2).some((arg) => isKeyword(arg, "GET")) };
   if (name !== "bitfield") return {};
   const writes = args.slice(1).some((arg) => isKeyword(arg, "SET") || isKeyword(arg, "INCRBY"));
@@ -176,7 +176,9 @@ function namespacesOf(
 ): Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules" | "inOne"> {
   if (group === "namespace") {
     const [word = "", ...paths] = args.map(String);
-    return namespacePermissions(word.toLowerCase(), paths, (path) => session.namespacesBelow(path));
+    return namespaceCommandPermissions(word.toLowerCase(), paths, (path) =>
+      session.namespacesBelow(path),
+    );
   }
   if (name === "flushall") return { namespaces: [], inOne: "FLUSHDB" };
   const isHelp = spec.subcommands !== undefined && args[0]?.toString().toLowerCase() === "help";

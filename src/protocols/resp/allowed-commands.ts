@@ -2,7 +2,7 @@
  * Lists the commands that a user may run on at least some keys, by running the real permission
  * check with example arguments.
  */
-import { samplePermittedNames } from "../../engine/auth/example-names.ts";
+import { samplePermittedKeysAndChannels } from "../../engine/auth/example-names.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { findCommandDenial } from "./access.ts";
 import type { CommandSpec } from "./command.ts";
@@ -14,7 +14,9 @@ export function allowedCommands(
   namespace: string,
   specs: Iterable<CommandSpec>,
 ): readonly string[] {
-  const names = samplePermittedNames(account.access).map((name) => Buffer.from(name, "latin1"));
+  const names = samplePermittedKeysAndChannels(account.access).map((name) =>
+    Buffer.from(name, "latin1"),
+  );
   const session = { namespaceName: namespace, namespacesBelow: () => [] };
   return [...specs].flatMap((given) => {
     const spec = withPlainKeys(given);

@@ -8,8 +8,8 @@
 import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { UserPermissions } from "../../engine/auth/access.ts";
-import type { CachingClient, ClientCacheTracking } from "../../engine/keys/key-tracking.ts";
-import type { NotifiedKey } from "../../engine/keys/pubsub.ts";
+import type { CachingClient, ClientCacheTracker } from "../../engine/keys/key-tracking.ts";
+import type { KeyspaceNotificationKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { commandKeys } from "./command-keys.ts";
 import { isKeyGroup } from "./key-groups.ts";
@@ -31,7 +31,7 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
   isChosen = false;
   isBroken = false;
   readonly #client: RespClient;
-  readonly #keys: ClientCacheTracking;
+  readonly #keys: ClientCacheTracker;
   #options: TrackingOptions;
   #aheadCount = 0;
 
@@ -99,7 +99,7 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
     if (cached.length > 0 && !skipsOwn) this.forget(cached);
   }
 
-  mayKnow(about: NotifiedKey): boolean {
+  mayKnow(about: KeyspaceNotificationKey): boolean {
     return mayReceiveKeyNotification(this.#client.account.access, about);
   }
 
@@ -152,7 +152,7 @@ export function sendInvalidation(
 /** Whether a user may receive notifications about a key. */
 export function mayReceiveKeyNotification(
   access: UserPermissions,
-  { key, namespace }: NotifiedKey,
+  { key, namespace }: KeyspaceNotificationKey,
 ): boolean {
   if (access.isUnrestricted) return true;
   return access.mayUseNamespace(namespace) && access.mayUse({ key, reads: true, writes: false });

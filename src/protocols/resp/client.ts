@@ -5,7 +5,7 @@ import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
-import { CountedConnection } from "../../engine/limits/counted-connection.ts";
+import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
 import {
   baseNamespacePath,
   databaseOfPath,
@@ -78,7 +78,7 @@ export class ConnectedClient implements RespClient {
   hasFailedBegin = false;
   isInForwardedExec = false;
   readonly attributes: SessionAttributes;
-  readonly slot = new CountedConnection();
+  readonly slot = new ConnectionLimitSlot();
   readonly subscriptions: Subscriptions;
   readonly consumes: Set<NamespacedConsumedTopic>;
   router: CommandRouter | undefined;

@@ -4,20 +4,20 @@
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Key } from "../../base/key.ts";
-import type { Documents } from "../../engine/documents/documents.ts";
+import type { DocumentService } from "../../engine/documents/documents.ts";
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
 import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { KeyRange } from "../../engine/auth/key-range.ts";
-import type { Account, Users } from "../../engine/auth/users.ts";
+import type { Account, UserStore } from "../../engine/auth/users.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventPollingApi } from "../../engine/events/event-poll.ts";
 import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts";
 import type { OtherShards } from "../../engine/parts/other-shards.ts";
-import type { KeyspaceEvents } from "../../engine/keys/keyspace-events.ts";
+import type { KeyspaceEventPublisher } from "../../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
-import type { CountedConnection } from "../../engine/limits/counted-connection.ts";
+import type { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
 import type { ScriptCall, LuaScripts } from "../../engine/scripts/scripts.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
@@ -229,12 +229,12 @@ export interface CommandLookup {
 
 /** The parts of an open database that the RESP server uses. */
 export interface RespEngine extends ItemLimit {
-  readonly users: Users;
+  readonly users: UserStore;
   readonly pubsub: PubSub;
   readonly scripts: LuaScripts;
   /** The limits for the commands of scripts, which the client's own process cannot check. */
   readonly limits?: LimitEnforcer | undefined;
-  readonly keyspaceEvents: KeyspaceEvents;
+  readonly keyspaceEvents: KeyspaceEventPublisher;
   readonly encoded: EncodedEventsApi;
   /** Returns the events API of a namespace. */
   eventsOf(namespace: string): EventsApi & EncodedEventsApi & EventPollingApi;
@@ -254,7 +254,7 @@ export interface RespEngine extends ItemLimit {
   /** Access to the other shards, if the database is sharded. */
   readonly shards?: Pick<OtherShards, "topics" | "locator"> | undefined;
   /** The document service. Its operations take a session. */
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   /** The service that opens streaming queries on time series. */
   readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
   readonly seriesAccess?: Pick<SeriesAccess, "authorizeQuery" | "connectionPrincipal" | "onChange">;
@@ -436,7 +436,7 @@ export interface RespClient extends Client {
   cursorHome: number | undefined;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
-  readonly slot: CountedConnection;
+  readonly slot: ConnectionLimitSlot;
   readonly subscriptions: Subscriptions;
   /** The topics that the client is consuming, through EVENT.TAKE or a subscription. */
   readonly consumes: Set<NamespacedConsumedTopic>;

@@ -4,7 +4,7 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import { ReadOnlyAccess, readOnlyHint } from "../../engine/auth/read-only.ts";
+import { ReadOnlyPermissions, readOnlyHint } from "../../engine/auth/read-only.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { allowedCommands } from "./allowed-commands.ts";
 import { ConnectedClient } from "./client.ts";
@@ -84,7 +84,7 @@ export class ConnectionlessCommands {
     const full = resolveSubcommand(spec, args).name.toLowerCase();
     // ACL rules cannot distinguish ACL LOG RESET from the read-only ACL LOG.
     const isReset = full === "acl|log" && String(args[1]).toLowerCase() === "reset";
-    if (isReset && account?.access instanceof ReadOnlyAccess) {
+    if (isReset && account?.access instanceof ReadOnlyPermissions) {
       throw new CronosError("PERMISSION_DENIED", `ACL LOG RESET is refused: ${readOnlyHint}`);
     }
     if (!needsConnection(spec) && !connectionOnlyCommands.test(full)) return;

@@ -13,8 +13,8 @@ import { getOrCreate } from "../../base/maps.ts";
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { NamespacedConsumedTopic, RespClient } from "./command.ts";
@@ -30,7 +30,7 @@ const feeds = new WeakMap<RespClient, EventSubscriptions>();
 
 export class EventSubscriptions {
   readonly #client: RespClient;
-  readonly #open = new Map<string, EncodedSubscription>();
+  readonly #open = new Map<string, EncodedEventSubscription>();
   /** The topic and group of each subscription, by subscription name. */
   readonly #consumed = new Map<string, NamespacedConsumedTopic>();
 
@@ -97,11 +97,11 @@ interface FeedOptions {
   readonly onEnded: (name: string) => void;
 }
 
-class Feed implements EncodedSubscriber {
+class Feed implements EncodedEventSubscriber {
   readonly #client: RespClient;
   readonly #options: FeedOptions;
   readonly #writer = new ReplyWriter();
-  #subscription: EncodedSubscription | undefined;
+  #subscription: EncodedEventSubscription | undefined;
   /** Deliveries that arrived before the reply to EVENT.SUBSCRIBE was sent. */
   #early: EncodedDelivery[] = [];
 
@@ -110,12 +110,12 @@ class Feed implements EncodedSubscriber {
     this.#options = options;
   }
 
-  get origin(): EncodedSubscriber["origin"] {
+  get origin(): EncodedEventSubscriber["origin"] {
     return { protocol: "resp", address: this.#client.remoteAddress };
   }
 
   /** Starts pushing deliveries, beginning with those that were buffered. */
-  start(subscription: EncodedSubscription): void {
+  start(subscription: EncodedEventSubscription): void {
     this.#subscription = subscription;
     for (const delivery of this.#early) this.#push(delivery, subscription.subscriptionId);
     this.#early = [];

@@ -9,7 +9,7 @@
  * Whether a key is read or written comes from key-use.ts, so the flags agree with the ACL checks.
  */
 import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
-import type { KeyAccessCommand } from "../../engine/auth/key-use.ts";
+import type { CommandAccessTraits } from "../../engine/auth/key-use.ts";
 
 type Write = readonly [value: "RW" | "OW" | "RM", kind: "insert" | "update" | "delete"];
 
@@ -41,7 +41,10 @@ const moves: ReadonlySet<string> = new Set(
 );
 
 /** Returns the flags for each of the first `count` keys of a request. */
-export function keyFlags(command: KeyAccessCommand, count: number): readonly (readonly string[])[] {
+export function keyFlags(
+  command: CommandAccessTraits,
+  count: number,
+): readonly (readonly string[])[] {
   const places = Array.from({ length: count }, (_, at) => String(at));
   return keyAccessesOfCommand(command, places).map(({ reads, writes }, at) => {
     const access = reads ? ["access"] : [];
@@ -52,7 +55,7 @@ export function keyFlags(command: KeyAccessCommand, count: number): readonly (re
   });
 }
 
-function writeOf({ name, getsOld = false }: KeyAccessCommand, at: number): Write {
+function writeOf({ name, getsOld = false }: CommandAccessTraits, at: number): Write {
   if (at === 0 && moves.has(name)) return takeFrom;
   return getsOld ? change : (writesByName.get(name) ?? change);
 }

@@ -1,6 +1,6 @@
 /** Turns the `listen` option of open() into the configuration of a server. */
 import { invalidFieldError, invalidArgumentError } from "../../base/invalid-argument.ts";
-import { nonEmptyText } from "../../engine/common/shape.ts";
+import { nonEmptyTextShape } from "../../engine/common/shape.ts";
 import type { ListenOptions } from "../../engine/open/listen-options.ts";
 import { isLoopback, listenerNames, parseListenAddress } from "./listen-address.ts";
 import { readSettings } from "./read-settings.ts";
@@ -13,8 +13,12 @@ export const embeddedListenerNames = ["http", "grpc", "resp", "mongo"] as const;
  * Builds the configuration from the defaults of `serve`. The application's environment is ignored.
  */
 export function configFromListenOptions(listen: ListenOptions): ServerConfig {
-  if (listen.password !== undefined && !nonEmptyText.accepts(listen.password)) {
-    throw invalidFieldError("open() options.listen.password", undefined, nonEmptyText.expected);
+  if (listen.password !== undefined && !nonEmptyTextShape.accepts(listen.password)) {
+    throw invalidFieldError(
+      "open() options.listen.password",
+      undefined,
+      nonEmptyTextShape.expected,
+    );
   }
   const flags: Record<string, unknown> = {
     requirepass: listen.password,

@@ -1,7 +1,7 @@
 /**
  * Reports the gRPC and HTTP requests that gateways have served to the meta shard, for its metrics.
  */
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -39,14 +39,14 @@ interface Receivers {
 
 export class GatewayReports {
   connections: () => ConnectionCounts = () => ({});
-  readonly #links: Links;
+  readonly #links: ShardLinkManager;
   readonly #clock: Clock;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   #receivers: Receivers | undefined;
   #report: Report | undefined;
   #timer: Timer | undefined;
 
-  constructor(links: Links, clock: Clock) {
+  constructor(links: ShardLinkManager, clock: Clock) {
     this.#links = links;
     this.#clock = clock;
     this.#service = links.offer<Calls>("fronts", {

@@ -10,7 +10,7 @@ import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
+import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
 import { serializableEndpoints } from "../../cluster/node-stream.ts";
 import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -155,7 +155,7 @@ export class SharedPorts {
 
   async #connect(port: SharedPortName, client: ConnectionEnds): Promise<Socket> {
     const request: Request = { port, ends: serializableEndpoints(client) };
-    const until = this.#clock.monotonic() + RESTART_WAIT_MS_MAX;
+    const until = this.#clock.monotonic() + SHARD_RESTART_WAIT_MS_MAX;
     for (; this.#clock.monotonic() < until; await sleep(this.#clock, RETRY_MS)) {
       const socket = this.#open(request);
       if ((await firstBytes(socket, 1)) === undefined) continue;

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { context, diag, trace } from "@opentelemetry/api";
 import { must } from "../../base/assert.ts";
-import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
+import { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { inSpan } from "../../ports/tracing.ts";
 import { readTracingSettings } from "../config/tracing-settings.ts";
@@ -31,7 +31,7 @@ test("startTracingSdk() names the node, and warns of a collector that refuses sp
     collector.close().closeAllConnections();
   });
   const warned = new Promise<string>((warn) => {
-    const warnings = new ThrottledWarnings({ clock: new SimulatedClock(), warn });
+    const warnings = new WarningThrottle({ clock: new SimulatedClock(), warn });
     startTracingSdk(must(readTracingSettings(process.env)), { nodeId: "node-7", warnings });
   });
   await inSpan("a", {}, () => {});

@@ -25,7 +25,7 @@ import {
 import type { SpanProcessor } from "@opentelemetry/sdk-trace";
 import { toCronosError } from "../../base/errors.ts";
 import { productVersion } from "../../base/product-version.ts";
-import type { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
+import type { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
 import type { OtlpProtocol, TracingSettings } from "../config/tracing-settings.ts";
 
 const exporters = {
@@ -36,7 +36,7 @@ const exporters = {
 
 export function startTracingSdk(
   { otlp, hasConsole, ratio, isParentBased, batches }: TracingSettings,
-  { nodeId, warnings }: { readonly nodeId: string; readonly warnings: ThrottledWarnings },
+  { nodeId, warnings }: { readonly nodeId: string; readonly warnings: WarningThrottle },
 ): Pick<TracerProvider, "shutdown"> {
   logSdkErrors(warnings);
   const spanProcessors: SpanProcessor[] = [];
@@ -68,7 +68,7 @@ export function startTracingSdk(
   return provider;
 }
 
-function logSdkErrors(warnings: ThrottledWarnings): void {
+function logSdkErrors(warnings: WarningThrottle): void {
   const tell = (message: string): void => warnings.warn("sdk", `Tracing: ${message}`);
   const logger = { error: tell, warn: tell, info: tell, debug: tell, verbose: tell };
   diag.setLogger(logger, DiagLogLevel.WARN);

@@ -1,6 +1,6 @@
 /** Turns tracing on if the environment asks for it. Only then is the SDK loaded. */
 import { toCronosError } from "../../base/errors.ts";
-import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
+import { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { readTracingSettings } from "../config/tracing-settings.ts";
@@ -25,7 +25,7 @@ export async function startTracing(
   // Do not install the SDK if a preloaded OpenTelemetry agent has already installed a provider.
   if (isTracing()) return undefined;
   const warn = (message: string): void => log.warn({}, message);
-  const warnings = new ThrottledWarnings({ clock, warn });
+  const warnings = new WarningThrottle({ clock, warn });
   try {
     const settings = readTracingSettings(process.env);
     if (settings === undefined) return undefined;

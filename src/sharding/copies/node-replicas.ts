@@ -8,8 +8,8 @@
  * not, or if the node has no replica of a shard, the read goes to the leaders.
  */
 import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
-import { Links } from "../../cluster/links.ts";
-import type { LinksDependencies, LinkService } from "../../cluster/links.ts";
+import { ShardLinkManager } from "../../cluster/links.ts";
+import type { ShardLinkManagerDependencies, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
@@ -22,14 +22,14 @@ import { CrossShardKeyAdmin } from "../keys/cross-shard-key-admin.ts";
 import { createRoutedKeys } from "../keys/routed-keys.ts";
 import type { WithCoordinator } from "../keys/routed-keys.ts";
 import { createRoutedZMap } from "../keys/routed-zmap.ts";
-import { hasReachedMapVersion } from "../../engine/layout/rows.ts";
+import { isSlotMigrationComplete } from "../../engine/layout/rows.ts";
 import type { OtherShards } from "../../engine/parts/other-shards.ts";
 import { ReplicaKeys } from "./replica-keys.ts";
 
 const readOnlyCalls = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
 
 export type NodeReplicasOptions = Pick<
-  LinksDependencies,
+  ShardLinkManagerDependencies,
   "own" | "network" | "addressOf" | "onFault"
 >;
 
@@ -42,17 +42,17 @@ interface Calls {
 }
 
 export class NodeReplicas {
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   readonly keys: ReplicaKeys;
   readonly documents: ReplicaDocuments;
   readonly #engine: Engine;
   readonly #topics: ReplicaTopics;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: Engine, options: NodeReplicasOptions) {
     const { series, topics, ...own } = engine.shardParts;
-    const refusal: LinksDependencies["refusal"] = (name, args) => {
+    const refusal: ShardLinkManagerDependencies["refusal"] = (name, args) => {
       const isRead = isTopicRead(name, args) || isDocumentRead(name, args);
       return isRead || readOnlyCalls.test(name) ? undefined : leaderOnlyError();
     };
@@ -61,7 +61,7 @@ export class NodeReplicas {
     const time = { now: 0, notBefore: () => {} };
     // A follower's main clock never fires timers, so the links use the query clock.
     const clock = own.queryClock;
-    const links = new Links({ ...options, clock, time, refusal, mayBeAbsent: true });
+    const links = new ShardLinkManager({ ...options, clock, time, refusal, mayBeAbsent: true });
     this.#engine = engine;
     this.links = links;
     this.keys = new ReplicaKeys({ ...own, links });
@@ -72,7 +72,7 @@ export class NodeReplicas {
       show: (_from, version, shares) => {
         engine.refresh();
         const hasData =
-          hasReachedMapVersion(series.shard.durable, version) && this.#topics.has(shares);
+          isSlotMigrationComplete(series.shard.durable, version) && this.#topics.has(shares);
         return hasData && this.keys.map.version === version;
       },
     });

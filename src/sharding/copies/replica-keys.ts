@@ -6,7 +6,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { ShardKeyAccess } from "../transactions/coordinator.ts";
@@ -34,11 +34,11 @@ interface Calls {
 }
 
 export class ReplicaKeys implements KeyCalls {
-  readonly #parts: LocalShardDependencies & { readonly links: Links };
-  readonly #service: LinkService<Calls>;
+  readonly #parts: LocalShardDependencies & { readonly links: ShardLinkManager };
+  readonly #service: ShardRpcClient<Calls>;
   #known = { row: noBytes as Uint8Array, map: decodePlacement(undefined) };
 
-  constructor(parts: LocalShardDependencies & { readonly links: Links }) {
+  constructor(parts: LocalShardDependencies & { readonly links: ShardLinkManager }) {
     this.#parts = parts;
     const session = parts.openSession();
     this.#service = parts.links.offer<Calls>("copied keys", {

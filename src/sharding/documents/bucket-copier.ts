@@ -7,7 +7,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeBucket } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -54,7 +54,7 @@ export interface BucketCopyCalls {
 }
 
 export class BucketCopier {
-  readonly service: LinkService<BucketCopyCalls>;
+  readonly service: ShardRpcClient<BucketCopyCalls>;
   readonly #host: BucketPartsHost;
   /** The writer of the new copy, while this shard is the target of a move. */
   #writer: BucketCopyWriter | undefined;

@@ -1,5 +1,5 @@
 /** Reports the load of each bucket to the load balancer, and decides which buckets it may move. */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
@@ -36,7 +36,7 @@ interface Calls {
 export class BucketLoads implements LoadUnitKind {
   readonly #host: BucketPartsHost;
   readonly #placer: () => BucketPlacer;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The monotonic time in ms at which a transaction last used each bucket, by bucket id. */
   readonly #transacted = new Map<number, number>();
   /** The cached number of buckets on each shard. */

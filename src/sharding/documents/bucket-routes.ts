@@ -7,7 +7,7 @@ import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { lostResponseError } from "../../cluster/link.ts";
-import { RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
+import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
@@ -282,6 +282,8 @@ export class BucketRoutes {
   }
 
   #hasTimedOut(since: number): boolean {
-    return this.host.links.isClosed || this.host.clock.monotonic() - since > RESTART_WAIT_MS_MAX;
+    return (
+      this.host.links.isClosed || this.host.clock.monotonic() - since > SHARD_RESTART_WAIT_MS_MAX
+    );
   }
 }

@@ -10,8 +10,8 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
-import { RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import { SHARD_RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -62,7 +62,7 @@ export class CatalogReplicator {
    */
   wasSent = false;
   readonly #host: DocumentsHost;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * The definitions that the meta shard has sent or, on another shard, that were received but are
    * not stored yet.
@@ -109,7 +109,7 @@ export class CatalogReplicator {
   async whenCurrent(): Promise<void> {
     const { clock, links } = this.#host;
     for (let ms = 0; !this.isCurrent; ms += POLL_MS) {
-      if (ms >= RESTART_WAIT_MS_MAX || links.isClosed) throw shardDownError(META_SHARD);
+      if (ms >= SHARD_RESTART_WAIT_MS_MAX || links.isClosed) throw shardDownError(META_SHARD);
       await sleep(clock, POLL_MS);
     }
   }

@@ -7,7 +7,7 @@
  *   3. Each shard confirms that step 1 is durable. If one does not, the history is discarded.
  */
 import { shardDownError } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { scopesOverlap } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
@@ -34,7 +34,7 @@ interface Calls {
 export class ChangeHistoryStarter {
   readonly #host: BucketPartsHost;
   readonly #outbox: ChangeOutbox;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The scopes whose history the meta shard is still collecting. */
   readonly #begun = new Map<WatchedScope, Promise<number>>();
   /** For each scope, resolves when this shard's handover of its recent changes is durable. */

@@ -8,7 +8,7 @@
 import { assert, must } from "../../base/assert.ts";
 import { keyFromBytes, keyToBytes, encodeKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import {
   decodeChange,
@@ -43,7 +43,7 @@ export class ChangeOutbox {
    */
   isBeginning = false;
   readonly #host: Host;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * Changes numbered below `#logged` are in this shard's log. Changes below `#sent` are also on the
    * meta shard.

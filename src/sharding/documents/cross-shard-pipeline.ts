@@ -14,11 +14,11 @@ import { lostResponseError } from "../../cluster/link.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { CompiledAggregate } from "../../engine/documents/aggregate-documents.ts";
-import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
+import type { RoutableDocumentOperations } from "../../engine/documents/document-calls.ts";
 import { TimeSlicedCursor } from "../../engine/documents/document-cursor.ts";
 import type {
   AggregateRequest,
-  BucketRequest,
+  BaseBucketRequest,
   DocumentCursor,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
@@ -73,7 +73,7 @@ export interface PipelineHost {
   readonly routes: BucketRoutes;
   readonly reads: DividedReads;
   /** The document calls that route to other shards, as opposed to the local calls. */
-  readonly calls: DocumentCalls;
+  readonly calls: RoutableDocumentOperations;
 }
 
 /** `depth` is the number of views within which this pipeline is nested. */
@@ -192,7 +192,7 @@ class CrossShardPipeline implements PipelineSources {
   }
 
   /** Other buckets are read with the pipeline's collation, not with their own. */
-  get #options(): Omit<BucketRequest, "bucket"> {
+  get #options(): Omit<BaseBucketRequest, "bucket"> {
     const { asked, bucket } = this.#compiled;
     const collation = asked.collation ?? bucket?.settings.collation ?? simple;
     const { maxTimeMs, allowDiskUse } = asked;

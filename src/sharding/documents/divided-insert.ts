@@ -20,7 +20,7 @@ import type {
   InsertResult,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { isDocumentError } from "../../engine/documents/insert-documents.ts";
+import { isPerDocumentError } from "../../engine/documents/insert-documents.ts";
 import { idKeyOf, idFieldName } from "../../models/documents/bucket-writer.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import {
@@ -110,7 +110,7 @@ export function shardOfNewDocument(
   try {
     return shardOfDocument(layout, document);
   } catch (error) {
-    if (!isDocumentError(error)) throw error;
+    if (!isPerDocumentError(error)) throw error;
     return undefined;
   }
 }

@@ -10,7 +10,7 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { DistinctRequest, ScanRequest } from "../../engine/documents/document-calls.ts";
 import { TimeSlicedCursor } from "../../engine/documents/document-cursor.ts";
 import type {
-  BucketRequest,
+  BaseBucketRequest,
   BucketStats,
   DocumentCursor,
   ExplainRequest,
@@ -132,11 +132,11 @@ export class DividedReads {
       .slice(0, request.count);
   }
 
-  async stats(target: BucketTarget, request: BucketRequest): Promise<BucketStats> {
+  async stats(target: BucketTarget, request: BaseBucketRequest): Promise<BucketStats> {
     return (await this.#read(target, "stats", request)).reduce(sumStatistics);
   }
 
-  async check(target: BucketTarget, request: BucketRequest): Promise<BucketCheckResult> {
+  async check(target: BucketTarget, request: BaseBucketRequest): Promise<BucketCheckResult> {
     return (await this.#read(target, "check", request)).reduce(sumStatistics);
   }
 

@@ -8,7 +8,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { documentIdOf } from "../../engine/documents/buckets.ts";
-import { finishSteppedWrite } from "../../engine/documents/committed-in-steps.ts";
+import { awaitMultiCommitWrite } from "../../engine/documents/committed-in-steps.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type {
   DeleteRequest,
@@ -239,7 +239,7 @@ export class DividedWrites {
     const routes = this.#routes;
     if (needsSnapshots(routes, target)) {
       const write = new IdListWrite(routes, target, { shards, call });
-      return finishSteppedWrite(target.context, write.run(), () => write.hasChangedDocuments);
+      return awaitMultiCommitWrite(target.context, write.run(), () => write.hasChangedDocuments);
     }
     let hasChanged = false;
     const writeOn = async (shard: number): Promise<DocumentResultOf<Name>> => {
@@ -248,7 +248,7 @@ export class DividedWrites {
       return result;
     };
     const writes = routes.writeToParts(target, () => shards.map(writeOn));
-    return finishSteppedWrite(target.context, writes, () => hasChanged);
+    return awaitMultiCommitWrite(target.context, writes, () => hasChanged);
   }
 
   #shardsOf(target: BucketTarget, request: SingleWriteRequest): readonly number[] {

@@ -2,27 +2,29 @@
  * The services of the local process that document routing depends on, and helpers for making
  * document calls by name.
  */
-import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
+import type { RoutableDocumentOperations } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { Documents } from "../../engine/documents/documents.ts";
+import type { DocumentService } from "../../engine/documents/documents.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 
 export interface DocumentsHost extends CoordinatorHost {
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   /** The local document services, which do not route to other shards. */
-  readonly parts: Documents["shardParts"]["parts"];
-  readonly calls: DocumentCalls;
+  readonly parts: DocumentService["shardParts"]["parts"];
+  readonly calls: RoutableDocumentOperations;
 }
 
-export type DocumentCallName = keyof DocumentCalls;
-export type DocumentRequestOf<Name extends DocumentCallName> = Parameters<DocumentCalls[Name]>[1];
+export type DocumentCallName = keyof RoutableDocumentOperations;
+export type DocumentRequestOf<Name extends DocumentCallName> = Parameters<
+  RoutableDocumentOperations[Name]
+>[1];
 export type DocumentResultOf<Name extends DocumentCallName> = Awaited<
-  ReturnType<DocumentCalls[Name]>
+  ReturnType<RoutableDocumentOperations[Name]>
 >;
 
 export function invokeDocumentCall<Name extends DocumentCallName>(
-  calls: DocumentCalls,
+  calls: RoutableDocumentOperations,
   context: CallContext,
   { name, request }: { readonly name: Name; readonly request: DocumentRequestOf<Name> },
 ): MaybePromise<DocumentResultOf<Name>> {

@@ -7,7 +7,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
@@ -42,7 +42,7 @@ const DRAINS_MAX = 30;
 const THROTTLE_MS_MAX = 100;
 
 export interface BucketMoveHost extends BucketPartsHost {
-  readonly copies: LinkService<BucketCopyCalls>;
+  readonly copies: ShardRpcClient<BucketCopyCalls>;
 }
 
 export async function moveBucket(

@@ -6,14 +6,14 @@ import { assert, must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { memoize } from "../../base/maps.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type {
   AggregateRequest,
   DocumentCursor,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { recordUnseenChangeTime } from "../../engine/documents/unseen-changes.ts";
+import { recordMissedRemoteChangeTime } from "../../engine/documents/unseen-changes.ts";
 import { InterruptibleOperations } from "../../engine/sessions/interruptions.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -83,7 +83,7 @@ interface OpenCursor {
 
 export class BucketPartServer {
   readonly #host: BucketPartsHost;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * The open cursors of each calling process. The caller limits and expires them together with its
    * local cursors.
@@ -140,7 +140,7 @@ export class BucketPartServer {
     const result = isOwn ? answer : decodeWireReply(answer);
     if (!hasCursor(call)) return result as DocumentResultOf<Name>;
     const { unseenSince } = result as RemoteCursorBatch;
-    if (unseenSince !== undefined) recordUnseenChangeTime(context, unseenSince);
+    if (unseenSince !== undefined) recordMissedRemoteChangeTime(context, unseenSince);
     const cursor: DocumentCursor = new RemoteCursor(result as RemoteCursorBatch, {
       more: async () => {
         if (links.linkToken(shard) !== link) throw cursorLost(shard);

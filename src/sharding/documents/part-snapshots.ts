@@ -18,7 +18,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DurableSnapshot } from "../../engine/sessions/call-context.ts";
 import { documentsPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
@@ -60,7 +60,7 @@ interface Calls {
 
 export class BucketPartSnapshots {
   readonly #host: DocumentsHost;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   readonly #unused = new Map<string, UnusedSnapshot>();
 
   constructor(host: DocumentsHost) {

@@ -1,5 +1,5 @@
 /** Builds an index on the other shards of its bucket, and follows their progress. */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { indexBuildProgress } from "../../engine/documents/index-definitions.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -24,7 +24,7 @@ export class RemoteIndexBuilds {
    */
   readonly progress = new Map<number, number>();
   readonly #host: BucketPartsHost;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
 
   constructor(host: BucketPartsHost) {
     const { links, parts, catalog, shard } = (this.#host = host);

@@ -3,7 +3,7 @@
  * routed in the same way as between the leaders. A replica whose version of a bucket differs from
  * that of the meta shard's replica refuses the call, which is retried until both agree.
  */
-import type { Links } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
@@ -29,7 +29,7 @@ export function isDocumentRead(name: string, args: readonly unknown[]): boolean 
 export class ReplicaDocuments {
   readonly #host: BucketPartsHost;
 
-  constructor(engine: Engine, links: Links) {
+  constructor(engine: Engine, links: ShardLinkManager) {
     const { documents, shardParts } = engine;
     const clock = shardParts.queryClock;
     const catalog = {

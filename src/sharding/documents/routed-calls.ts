@@ -2,7 +2,7 @@
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
-import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
+import type { RoutableDocumentOperations } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
@@ -23,7 +23,7 @@ import { routePipeline, usesOtherShards } from "./cross-shard-pipeline.ts";
 export function createRoutedDocumentCalls(
   routes: BucketRoutes,
   beforeInsert: (context: CallContext, bucket: string) => void,
-): DocumentCalls {
+): RoutableDocumentOperations {
   const reads = new DividedReads(routes);
   const writes = new DividedWrites(routes, reads);
   const routed = <Name extends DocumentCallName>(
@@ -40,7 +40,7 @@ export function createRoutedDocumentCalls(
       return routes.route(context, { name, request }, (target) => divided(target, request));
     };
   };
-  const calls: DocumentCalls = {
+  const calls: RoutableDocumentOperations = {
     stats: routed("stats", reads.stats.bind(reads)),
     check: routed("check", reads.check.bind(reads)),
     find: routed("find", reads.find.bind(reads)),

@@ -4,7 +4,7 @@
  */
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { RemoteQueryInputs } from "../../engine/documents/time-sliced-reader.ts";
+import type { PendingRemoteReads } from "../../engine/documents/time-sliced-reader.ts";
 import type { Steps, Pausable } from "../../mql/steps.ts";
 
 /** The size of the first read, which fits in the batch that arrived with the cursor. */
@@ -12,7 +12,7 @@ const FIRST_DOCUMENTS = 100;
 const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
 
-export class ShardPipelineInputs implements RemoteQueryInputs {
+export class ShardPipelineInputs implements PendingRemoteReads {
   awaited: Promise<void> | undefined;
   readonly #cursors = new Set<DocumentCursor>();
   #isClosed = false;

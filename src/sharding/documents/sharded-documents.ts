@@ -5,12 +5,12 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type {
   AtomicCallback,
-  BatchedWrites,
-  DocumentCalls,
+  WriteBatchTask,
+  RoutableDocumentOperations,
   DocumentRouter,
 } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
@@ -63,7 +63,7 @@ interface Calls {
 }
 
 export class ShardedDocuments implements DocumentRouter {
-  readonly calls: DocumentCalls;
+  readonly calls: RoutableDocumentOperations;
   /** Only the meta shard has a placer. */
   readonly placer: BucketPlacer | undefined;
   readonly #host: BucketPartsHost & BucketPlacerDependencies;
@@ -73,7 +73,7 @@ export class ShardedDocuments implements DocumentRouter {
   readonly #firstWatch: ChangeHistoryStarter;
   readonly #builds: RemoteIndexBuilds;
   readonly #loads: BucketLoads;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
 
   constructor(given: Omit<DocumentsHost, "parts" | "calls"> & BucketPlacerDependencies) {
     const own = { ...given, ...given.documents.shardParts, traffic: new BucketTraffic() };
@@ -161,7 +161,7 @@ export class ShardedDocuments implements DocumentRouter {
     return catalog.isCurrent ? undefined : catalog.whenCurrent();
   }
 
-  batching<T>(context: CallContext, work: BatchedWrites<T>): MaybePromise<T> {
+  batching<T>(context: CallContext, work: WriteBatchTask<T>): MaybePromise<T> {
     return this.#host.batches.run(context, work);
   }
 

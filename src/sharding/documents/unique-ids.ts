@@ -17,7 +17,7 @@ import type { Key } from "../../base/key.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import { shardDownError } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { DocumentLockedError } from "../../engine/documents/document-locks.ts";
 import type { MaybePromise, IdUniquenessCheck } from "../../engine/documents/documents-api.ts";
@@ -71,7 +71,7 @@ export interface InsertContext {
 interface Dependencies {
   readonly host: DocumentsHost;
   readonly lookups: IdLookups;
-  readonly service: LinkService<Calls>;
+  readonly service: ShardRpcClient<Calls>;
 }
 
 export class UniqueIdEnforcer {

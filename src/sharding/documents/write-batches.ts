@@ -7,9 +7,9 @@ import { must } from "../../base/assert.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import type { BatchedWrites } from "../../engine/documents/document-calls.ts";
+import type { WriteBatchTask } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
@@ -36,7 +36,7 @@ export interface StatementBatch {
 
 export class WriteBatches {
   readonly #host: BatchesHost;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   readonly #open = new Map<object, StatementBatch>();
   /** The pending syncs of unacknowledged batches, by session. */
   readonly #unsynced = new Map<object, Promise<void>>();
@@ -57,7 +57,7 @@ export class WriteBatches {
   }
 
   /** Implements Documents.batching(). */
-  run<T>(context: CallContext, { run, isAcknowledged }: BatchedWrites<T>): MaybePromise<T> {
+  run<T>(context: CallContext, { run, isAcknowledged }: WriteBatchTask<T>): MaybePromise<T> {
     const batch = { id: ++this.#lastId, links: new Map(), lastShard: undefined, synced: undefined };
     let result: MaybePromise<T> | undefined;
     this.#open.set(context.sessionKey, batch);

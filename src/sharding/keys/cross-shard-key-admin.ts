@@ -1,7 +1,10 @@
 /** Lists and deletes keys across all shards, for the monitor and its bulk tasks. */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { CrossShardKeysApi, KeyPrefixScope } from "../../engine/keys/cross-shard-keys-api.ts";
+import type {
+  CrossShardKeysApi,
+  NamespacedKeyPrefix,
+} from "../../engine/keys/cross-shard-keys-api.ts";
 import type { KeyScanProgress, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 import { shortenLongName } from "../../models/keys/rows.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
@@ -17,7 +20,7 @@ export class CrossShardKeyAdmin implements CrossShardKeysApi {
   }
 
   async slice(
-    { namespace: name, prefix }: KeyPrefixScope,
+    { namespace: name, prefix }: NamespacedKeyPrefix,
     { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
   ): Promise<KeyScanProgress> {
     const request = { prefix, from, limit: SLICE_KEYS };
@@ -34,7 +37,7 @@ export class CrossShardKeyAdmin implements CrossShardKeysApi {
   }
 
   neighbour(
-    { namespace, prefix }: KeyPrefixScope,
+    { namespace, prefix }: NamespacedKeyPrefix,
     { reverse, isWanted }: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
   ): Promise<Key | undefined> {
     return this.#run(async (coordinator) => {

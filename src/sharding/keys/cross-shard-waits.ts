@@ -14,7 +14,7 @@ import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { wasNotRun } from "../../base/outcome.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { KeyWaitHandle, KeyWaitRequest } from "../../engine/keys/key-waiters.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { headerType } from "../../models/keys/header.ts";
@@ -80,7 +80,7 @@ interface Wait extends WaitingCaller {
 
 export class CrossShardWaits {
   readonly #host: CoordinatorHost;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The active waits by id, in order of arrival. */
   readonly #waits = new Map<number, Wait>();
   readonly #watchers = createPerShardArray(() => new Map<number, KeyWaitHandle<unknown>>());
@@ -105,8 +105,8 @@ export class CrossShardWaits {
   }
 
   /**
-   * Works like KeyWaiters.wait(), across shards. `request.attempt` may run several times, and only
-   * its last run takes effect.
+   * Works like KeyWaiterRegistry.wait(), across shards. `request.attempt` may run several times,
+   * and only its last run takes effect.
    */
   wait<T>(request: KeyWaitRequest<T>, caller: WaitingCaller): KeyWaitHandle<T> {
     let wait!: Wait;

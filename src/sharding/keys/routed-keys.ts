@@ -7,7 +7,7 @@ import { globMatches, globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { withBlockingRetry } from "../../engine/keys/key-waits.ts";
-import type { KeyWaitProvider, BlockingCallTarget } from "../../engine/keys/key-waits.ts";
+import type { KeyWaitProvider, BlockingCallContext } from "../../engine/keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../../engine/keys/keys-api.ts";
 import { keyScanStartPosition } from "../../engine/keys/keys-scope.ts";
 import type { Bytes } from "../../engine/keys/zmap-api.ts";
@@ -25,7 +25,7 @@ const SLICE_KEYS = 256;
 /** Runs `work` with the coordinator of the current transaction, or with a temporary coordinator. */
 export type WithCoordinator = <T>(work: (coordinator: KeyCalls) => Promise<T>) => Promise<T>;
 
-interface Target extends BlockingCallTarget {
+interface Target extends BlockingCallContext {
   readonly run: WithCoordinator;
 }
 

@@ -12,8 +12,8 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
-import type { Links } from "../../cluster/links.ts";
-import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
+import type { ShardLinkManager } from "../../cluster/links.ts";
+import { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 
@@ -21,21 +21,21 @@ const RETRY_MS = 250;
 
 export interface BackgroundTasksDependencies {
   readonly clock: Clock;
-  readonly links: Pick<Links, "isClosed" | "onUp">;
+  readonly links: Pick<ShardLinkManager, "isClosed" | "onUp">;
   readonly warn: (message: string) => void;
   readonly onFault: (fault: unknown) => void;
 }
 
 export class BackgroundTasks {
   readonly #parts: BackgroundTasksDependencies;
-  readonly #warnings: ThrottledWarnings;
+  readonly #warnings: WarningThrottle;
   /** The last error of each task that is failing. */
   readonly #problems = new Map<symbol, string>();
   readonly #suspended: (() => void)[] = [];
 
   constructor(parts: BackgroundTasksDependencies) {
     this.#parts = parts;
-    this.#warnings = new ThrottledWarnings(parts);
+    this.#warnings = new WarningThrottle(parts);
     parts.links.onUp(() => this.resume());
   }
 

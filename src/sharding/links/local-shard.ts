@@ -4,15 +4,15 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { notRunError, outcomeOfFailedCall } from "../../base/outcome.ts";
-import type { Links } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/links.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { SharedKeyState } from "../../engine/keys/shared-key-state.ts";
+import type { SharedKeyspaceServices } from "../../engine/keys/shared-key-state.ts";
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
-import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
+import type { ZMapWatchRegistry } from "../../engine/keys/zmap-watches.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { RowLocks } from "../transactions/row-locks.ts";
 import type { KeyLocks } from "../transactions/key-locks.ts";
@@ -24,15 +24,15 @@ export interface LocalShardDependencies {
   readonly shard: Shard;
   readonly log: Pick<Log, "sync">;
   readonly clock: Clock;
-  readonly keys: SharedKeyState;
+  readonly keys: SharedKeyspaceServices;
   readonly namespaces: NamespacesService;
-  readonly zmapWatches: ZMapWatches;
+  readonly zmapWatches: ZMapWatchRegistry;
   readonly openSession: () => Session;
   readonly warn: (message: string) => void;
 }
 
 export interface LocalShard extends LocalShardDependencies {
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   readonly locks: KeyLocks;
   readonly held: RowLocks;
   readonly routes: SlotRoutes;

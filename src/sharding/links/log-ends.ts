@@ -11,7 +11,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { encodeKeyU8 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { LinkHandshake, LinkService } from "../../cluster/links.ts";
+import type { LinkHandshake, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -19,7 +19,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import type { LocalShard } from "./local-shard.ts";
-import { logEndPrefix, readShardIdentity } from "../../engine/layout/rows.ts";
+import { shardLogEndKeyPrefix, readShardIdentity } from "../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../engine/layout/rows.ts";
 
 /**
@@ -63,7 +63,7 @@ export class LogEndGuard implements LinkHandshake {
   /** The error that is set if this shard itself is the older copy. */
   refusal: CronosError | undefined;
   readonly #own: LocalShard;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   readonly #warned = new Set<string>();
   /** The last synced log index, which is what this process reports to the other shards. */
   #index = 0;
@@ -74,7 +74,7 @@ export class LogEndGuard implements LinkHandshake {
     this.failed = new Promise((_, reject) => (this.#fail = reject));
     this.failed.catch(() => {});
     this.#service = own.links.offer<Calls>("ends", {
-      ended: (from, end) => this.#store(logEndPrefix + encodeKeyU8(from), end),
+      ended: (from, end) => this.#store(shardLogEndKeyPrefix + encodeKeyU8(from), end),
     });
     own.links.handshake = this;
   }
@@ -133,10 +133,10 @@ export class LogEndGuard implements LinkHandshake {
     // position of a removed shard with that number becomes obsolete.
     const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
     if (own === undefined || readLocalLogState(shard.tip).refused?.[0] === other) {
-      void this.#store(logEndPrefix, { since });
+      void this.#store(shardLogEndKeyPrefix, { since });
     }
     if (theirs !== undefined && (heard === undefined || isBefore(heard, theirs))) {
-      void this.#store(logEndPrefix + encodeKeyU8(other), theirs);
+      void this.#store(shardLogEndKeyPrefix + encodeKeyU8(other), theirs);
     }
     return true;
   }
@@ -147,7 +147,9 @@ export class LogEndGuard implements LinkHandshake {
     this.refusal = error;
     this.#warn(error);
     for (const other of links.others) links.drop(other);
-    void this.#store(logEndPrefix, { since, refused: [by, index] }).then(() => this.#fail(error));
+    void this.#store(shardLogEndKeyPrefix, { since, refused: [by, index] }).then(() =>
+      this.#fail(error),
+    );
     return false;
   }
 
@@ -169,7 +171,7 @@ export class LogEndGuard implements LinkHandshake {
   }
 
   #storedEndOf(other: number): LogEnd | undefined {
-    const row = this.#own.shard.tip.get(logEndPrefix + encodeKeyU8(other));
+    const row = this.#own.shard.tip.get(shardLogEndKeyPrefix + encodeKeyU8(other));
     return row && decodeJsonRowValue<LogEnd>(row);
   }
 
@@ -190,14 +192,14 @@ export class LogEndGuard implements LinkHandshake {
 }
 
 export function readLocalLogState(view: ReadView): LocalLogState {
-  const row = view.get(logEndPrefix);
+  const row = view.get(shardLogEndKeyPrefix);
   return row === undefined ? { since: 0 } : decodeJsonRowValue<LocalLogState>(row);
 }
 
 /** Makes the other shards accept this shard's log as it is, even if it has lost records. */
 export function acceptLogEnd(tx: Transaction): void {
   tx.put(
-    logEndPrefix,
+    shardLogEndKeyPrefix,
     encodeJsonRowValue({ since: Math.max(tx.now, readLocalLogState(tx).since + 1) }),
   );
 }

@@ -11,7 +11,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { removeAllKeys } from "../../models/keys/generic.ts";
@@ -28,7 +28,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { AccessDenialEntry } from "../../engine/auth/access-log.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
 import { usersPrefix } from "../../engine/auth/users.ts";
-import type { Users } from "../../engine/auth/users.ts";
+import type { UserStore } from "../../engine/auth/users.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
@@ -39,7 +39,7 @@ import {
   shardIdentityKey,
   slotMapKey,
   decodePlacement,
-  completedMapVersionKey,
+  completedSlotMapVersionKey,
   readShardIdentity,
   rowsWithPrefix,
 } from "../../engine/layout/rows.ts";
@@ -61,7 +61,7 @@ const prefixes: readonly Key[] = [
   nextIdKey,
   childRowPrefix,
   slotMapKey,
-  completedMapVersionKey,
+  completedSlotMapVersionKey,
 ];
 const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
 
@@ -76,7 +76,7 @@ interface Calls {
 }
 
 export interface MetaRowReplicatorDependencies {
-  readonly users: Users;
+  readonly users: UserStore;
   readonly limits: LimitEnforcer;
 }
 
@@ -93,7 +93,7 @@ export class MetaRowReplicator {
   outdatedError: CronosError | undefined;
   readonly #own: LocalShard;
   readonly #parts: MetaRowReplicatorDependencies;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};

@@ -11,7 +11,7 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LocalShard } from "./local-shard.ts";
@@ -36,7 +36,7 @@ export interface DelayedNotificationKeys {
 
 export class KeyNotificationDelays {
   readonly #own: LocalShard;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * For each key whose notifications are delayed, a promise that resolves when all delays requested
    * so far have ended.

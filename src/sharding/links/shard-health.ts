@@ -2,7 +2,7 @@
  * Polls the other shards, so that the meta shard can report without waiting whether they accept
  * writes.
  */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LocalShard } from "./local-shard.ts";
@@ -16,7 +16,7 @@ interface Calls {
 
 export class ShardHealth {
   readonly #own: LocalShard;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The last reply of each shard. `#askedAt` has the start time of each unanswered poll. */
   readonly #replies = new Map<number, string | undefined>();
   readonly #askedAt = new Map<number, number>();

@@ -3,9 +3,9 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { readRowsForTimeSlice } from "../../engine/admin/read-all-rows.ts";
+import { verifyRowsForTimeSlice } from "../../engine/admin/read-all-rows.ts";
 import type { LocalShard } from "./local-shard.ts";
 import { storedShardCount } from "../../engine/layout/rows.ts";
 
@@ -15,12 +15,12 @@ interface Calls {
 
 export class ShardVerifier {
   readonly #own: LocalShard;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
 
   constructor(own: LocalShard) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("rows", {
-      slice: (_from, from) => readRowsForTimeSlice(own.shard.current, from),
+      slice: (_from, from) => verifyRowsForTimeSlice(own.shard.current, from),
     });
   }
 

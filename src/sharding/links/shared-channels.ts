@@ -3,7 +3,7 @@
  * subscription. So it counts and lists remote subscriptions like local ones, and sends a message
  * only to processes that have subscribers.
  */
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
 import type {
   PubSub,
@@ -27,11 +27,11 @@ interface ProxySubscribers {
 
 export class SharedChannels {
   readonly #pubsub: PubSub;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The proxy subscribers, by process and then by kind and name. */
   readonly #proxies: Map<string, ProxySubscribers>[];
 
-  constructor(links: Links, pubsub: PubSub) {
+  constructor(links: ShardLinkManager, pubsub: PubSub) {
     this.#pubsub = pubsub;
     this.#proxies = createPerShardArray(() => new Map());
     this.#service = links.offer<Calls>("channels", {

@@ -2,10 +2,10 @@
  * Implements CLIENT TRACKING across processes, by sending every key change to the processes that
  * have tracking clients.
  */
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import type {
   ChangedKey,
-  ClientCacheTracking,
+  ClientCacheTracker,
   RemoteCachingClients,
 } from "../../engine/keys/key-tracking.ts";
 import type { TransactionBranches } from "../transactions/branches.ts";
@@ -21,13 +21,17 @@ interface Calls {
 }
 
 export class SharedKeyTracking implements RemoteCachingClients {
-  readonly #links: Links;
-  readonly #tracking: ClientCacheTracking;
+  readonly #links: ShardLinkManager;
+  readonly #tracking: ClientCacheTracker;
   readonly #branches: TransactionBranches;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   readonly #tracked = new Set<number>();
 
-  constructor(links: Links, tracking: ClientCacheTracking, branches: TransactionBranches) {
+  constructor(
+    links: ShardLinkManager,
+    tracking: ClientCacheTracker,
+    branches: TransactionBranches,
+  ) {
     this.#links = links;
     this.#tracking = tracking;
     this.#branches = branches;

@@ -4,11 +4,11 @@
  * rate limit compensates afterwards.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
 import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
-import type { RateBucket } from "../../engine/limits/rate.ts";
+import type { TokenBucketRateLimiter } from "../../engine/limits/rate.ts";
 import type { LimitSubject } from "../../engine/limits/subject.ts";
 import type { LocalShard } from "./local-shard.ts";
 
@@ -34,12 +34,12 @@ interface Calls {
 export class SharedLimits {
   readonly #own: LocalShard;
   readonly #limits: LimitEnforcer;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * These three maps hold the usage that was already reported to, or received from, the other
    * processes.
    */
-  readonly #taken = new WeakMap<RateBucket, number>();
+  readonly #taken = new WeakMap<TokenBucketRateLimiter, number>();
   readonly #refused = new WeakMap<LimitSubject, Map<LimitName, number>>();
   #reported = new WeakMap<LimitSubject, Held>();
   /** The last reported usage of the other processes, by process and subject. */

@@ -2,14 +2,14 @@
  * Sends each new script to all other shards, because after one EVAL a client may send EVALSHA for
  * keys on any shard.
  */
-import type { Links } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/links.ts";
 import type { LuaScripts } from "../../engine/scripts/scripts.ts";
 
 interface Calls {
   remember(source: string): void;
 }
 
-export function shareScripts(links: Links, scripts: LuaScripts): void {
+export function shareScripts(links: ShardLinkManager, scripts: LuaScripts): void {
   const service = links.offer<Calls>("scripts", {
     remember: (_from, source) => scripts.remember(source, { isShared: true }),
   });

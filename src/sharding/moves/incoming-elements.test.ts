@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyToBytes } from "../../base/key.ts";
-import { incomingKeyPrefix } from "../../engine/layout/rows.ts";
+import { partlyMigratedKeyPrefix } from "../../engine/layout/rows.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
 import { incomingElementPrefixes } from "./incoming-elements.ts";
 
@@ -10,9 +10,9 @@ test("incomingElementPrefixes() keeps a repair from removing the rows of a key t
   const { run, shard } = await keysFixture();
   run((tx, { space, watcher }) => {
     const prefix = space.elements + watcher.newId();
-    tx.put(incomingKeyPrefix + space.header("set"), keyToBytes(prefix));
+    tx.put(partlyMigratedKeyPrefix + space.header("set"), keyToBytes(prefix));
     // Earlier releases wrote an empty marker row.
-    tx.put(incomingKeyPrefix + space.header("hash"), Buffer.alloc(0));
+    tx.put(partlyMigratedKeyPrefix + space.header("hash"), Buffer.alloc(0));
     for (const each of [prefix, space.hashFields("hash")]) tx.put(`${each}row`, Buffer.alloc(1));
   });
   assert.equal([...findKeysFaults(shard.tip)].length, 2);

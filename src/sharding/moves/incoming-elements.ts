@@ -13,7 +13,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { TransactionBranch } from "../transactions/branch.ts";
 import { abortedError, withoutQuotas } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
-import { incomingKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { partlyMigratedKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 interface Arriving {
   readonly name: Key;
@@ -32,7 +32,8 @@ export class IncomingElements {
    */
   constructor(own: LocalShard) {
     this.#own = own;
-    for (const [name] of rowsWithPrefix(own.shard.tip, incomingKeyPrefix)) this.#removeIfLeft(name);
+    for (const [name] of rowsWithPrefix(own.shard.tip, partlyMigratedKeyPrefix))
+      this.#removeIfLeft(name);
   }
 
   /**
@@ -46,7 +47,7 @@ export class IncomingElements {
     await shard.backpressure();
     const store = (tx: Transaction): void => {
       if (tx.get(name) !== undefined) throw abortedError("the key has arrived already");
-      tx.put(incomingKeyPrefix + name, keyToBytes(prefix));
+      tx.put(partlyMigratedKeyPrefix + name, keyToBytes(prefix));
       for (const [tail, value] of rows) tx.put(prefix + tail, value);
     };
     branch.whileLocked(() => withoutQuotas(shard, () => shard.run(store)));
@@ -57,7 +58,7 @@ export class IncomingElements {
 
   /** Deletes the marker row. Must be called in the transaction that stores the header. */
   end(tx: Transaction, name: Key): void {
-    tx.delete(incomingKeyPrefix + name);
+    tx.delete(partlyMigratedKeyPrefix + name);
   }
 
   /**
@@ -68,10 +69,10 @@ export class IncomingElements {
     const { shard, locks } = this.#own;
     const lock = locks.take({ names: [name], isWrite: true });
     const remove = (tx: Transaction): void => {
-      const mark = tx.get(incomingKeyPrefix + name);
+      const mark = tx.get(partlyMigratedKeyPrefix + name);
       if (mark === undefined) return;
       const prefix = keyFromBytes(mark) || fieldsOf(name);
-      tx.delete(incomingKeyPrefix + name);
+      tx.delete(partlyMigratedKeyPrefix + name);
       tx.deleteRange(prefix, keyAfterPrefix(prefix));
     };
     const removed = this.#own.tasks.retryUntilDone(
@@ -89,9 +90,9 @@ export class IncomingElements {
 /** Returns the prefixes of the element rows whose headers have not arrived yet. */
 export function incomingElementPrefixes(view: ReadView): Key[] {
   return Array.from(
-    view.range(incomingKeyPrefix, keyAfterPrefix(incomingKeyPrefix)),
+    view.range(partlyMigratedKeyPrefix, keyAfterPrefix(partlyMigratedKeyPrefix)),
     ([row, mark]) => {
-      return keyFromBytes(mark) || fieldsOf(row.slice(incomingKeyPrefix.length));
+      return keyFromBytes(mark) || fieldsOf(row.slice(partlyMigratedKeyPrefix.length));
     },
   );
 }

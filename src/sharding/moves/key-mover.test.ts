@@ -4,7 +4,7 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { elementRowPrefix, fieldRowPrefix } from "../../models/keys/rows.ts";
 import type { TestContext } from "node:test";
-import { incomingKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { partlyMigratedKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const fields = Array.from({ length: 30 }, (_, n) => [`field${n}`, "x".repeat(100_000)]);
 
@@ -24,7 +24,7 @@ test("KeyMover moves a large hash in steps, with its expiry and without notifica
   );
   await all.spreadOver(2);
   assert.deepEqual(
-    [all.keyCounts(), rows(fieldRowPrefix), rows(incomingKeyPrefix)],
+    [all.keyCounts(), rows(fieldRowPrefix), rows(partlyMigratedKeyPrefix)],
     [[0, 1], 30, 0],
   );
   const [length, ttl] = await all.until(client.pipeline("HLEN a", "PTTL a"));
@@ -54,7 +54,7 @@ for (const killed of [0, 1]) {
     void all.shards(0).spreadOver(2);
     while (rows(fieldRowPrefix) < 10) await all.time.advance(1);
     await all.restart(killed);
-    assert.deepEqual([rows(fieldRowPrefix), rows(incomingKeyPrefix)], [0, 0]);
+    assert.deepEqual([rows(fieldRowPrefix), rows(partlyMigratedKeyPrefix)], [0, 0]);
     assert.equal(await all.until(all.connect(1).call("HLEN a")), "30");
   });
 }

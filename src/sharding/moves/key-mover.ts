@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import { hashSlotOfKey } from "../../base/crc16.ts";
 import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { keyNameFromHeader } from "../../models/keys/header.ts";
 import { readKeyForTransfer, readElementRows, replaceKey } from "../../models/keys/key-transfer.ts";
 import type { ElementRow, KeyTransferData } from "../../models/keys/key-transfer.ts";
@@ -48,7 +48,7 @@ interface Calls {
 
 export class KeyMover {
   readonly #host: CoordinatorHost;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
 
   constructor(host: CoordinatorHost, arriving: IncomingElements) {
     this.#host = host;

@@ -12,7 +12,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { encodeKeyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap/rows.ts";
@@ -28,7 +28,11 @@ import {
 import type { LocalShard } from "../links/local-shard.ts";
 import { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
-import { nextPlacementKey, receivedMapsPrefix, decodePlacement } from "../../engine/layout/rows.ts";
+import {
+  pendingShardPlacementKey,
+  zmapMigrationReceiptPrefix,
+  decodePlacement,
+} from "../../engine/layout/rows.ts";
 
 /**
  * The number of copy rounds before the ordered maps change their owner. The second round copies
@@ -45,7 +49,7 @@ interface Calls {
 
 export class OrderedMapMover {
   readonly #own: LocalShard;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * Transfers the rows. With each piece, the source sends a commit stamp that is later than all its
    * writes.
@@ -104,7 +108,7 @@ export class OrderedMapMover {
     if (!next.maps.isMoving) return;
     await this.#own.shard.execute((tx) => {
       tx.useReserve();
-      tx.put(nextPlacementKey, encodeJsonRowValue(next));
+      tx.put(pendingShardPlacementKey, encodeJsonRowValue(next));
     });
   }
 
@@ -124,18 +128,18 @@ export class OrderedMapMover {
   async finish(): Promise<void> {
     const { routes, shard } = this.#own;
     const { maps, version } = routes.map;
-    const ahead = shard.tip.get(nextPlacementKey);
+    const ahead = shard.tip.get(pendingShardPlacementKey);
     if (ahead === undefined) return;
     const { shards } = decodePlacement(ahead);
     const arriving = maps.isMoving ? maps.owners : [];
     await allSettledOrThrow(arriving.map((owner) => this.#service.call(owner, "arrive", version)));
     await this.#own.log.sync();
     await allSettledOrThrow(shards.map((each) => this.#service.call(each, "sweep", version)));
-    await shard.execute((tx) => tx.delete(nextPlacementKey));
+    await shard.execute((tx) => tx.delete(pendingShardPlacementKey));
   }
 
   get isFinished(): boolean {
-    return this.#own.shard.tip.get(nextPlacementKey) === undefined;
+    return this.#own.shard.tip.get(pendingShardPlacementKey) === undefined;
   }
 
   /** The source shards whose ordered maps have not arrived on this shard yet. */
@@ -143,7 +147,7 @@ export class OrderedMapMover {
     const { routes, links, shard } = this.#own;
     if (!routes.map.maps.isMoving) return [];
     return routes.map.mapSourcesOf(links.own).filter((source) => {
-      const row = shard.durable.get(receivedMapsPrefix + encodeKeyU8(source));
+      const row = shard.durable.get(zmapMigrationReceiptPrefix + encodeKeyU8(source));
       return row === undefined || decodeJsonRowValue<number>(row) < routes.map.version;
     });
   }
@@ -175,7 +179,7 @@ export class OrderedMapMover {
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
       shard.stamps.advancePast(tx, stamp);
-      tx.put(receivedMapsPrefix + encodeKeyU8(source), encodeJsonRowValue(map.version));
+      tx.put(zmapMigrationReceiptPrefix + encodeKeyU8(source), encodeJsonRowValue(map.version));
     });
   }
 

@@ -10,7 +10,7 @@
  * Progress is only in memory: after a restart, a lost link or any error the copy begins again.
  */
 import type { CronosError } from "../../base/errors.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
@@ -72,7 +72,7 @@ type Dependencies = Pick<LocalShard, "shard" | "links">;
 export class RowMover<What, State> {
   readonly #shard: Dependencies["shard"];
   readonly #model: RowMoveAdapter<What, State>;
-  readonly #service: LinkService<Calls<What, State>>;
+  readonly #service: ShardRpcClient<Calls<What, State>>;
   /** The copies that this shard is sending, by target shard. */
   readonly #outgoing = new Map<number, OutgoingCopy<What>>();
   /** The copies that this shard is receiving, by source shard. */

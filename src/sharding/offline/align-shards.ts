@@ -10,18 +10,18 @@
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
-import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
+import { isSameStreamCreationTime, nodeStateFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { findCausalCut } from "../../engine/backup/causal-cut.ts";
-import { GrowingStreamLog } from "../../engine/backup/growing-stream.ts";
+import { StreamLogTimestampReader } from "../../engine/backup/growing-stream.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import {
-  applyLog,
+  applyClusterLogUpTo,
   missingShardError,
   incompleteCopyError,
   logMismatchError,
-  nodeTooOldError,
+  nodeBehindTrimmedLogError,
 } from "../../engine/open/leave-cluster.ts";
 import type {
   ApplyLogDependencies,
@@ -83,14 +83,17 @@ async function findCut(
   { clock }: AlignShardsDependencies,
 ): Promise<number[]> {
   const logs = shards.map(({ path, base, state, log, logMadeAt }) => {
-    const isOwn = state === undefined ? base.appliedIndex === 0 : isSameLog(logMadeAt, state.log);
+    const isOwn =
+      state === undefined
+        ? base.appliedIndex === 0
+        : isSameStreamCreationTime(logMadeAt, state.log);
     if (!isOwn) throw logMismatchError(path);
     const heard = Math.max(base.appliedIndex, state?.stopped?.newest ?? 0);
-    return new GrowingStreamLog(log, clock, async () => heard);
+    return new StreamLogTimestampReader(log, clock, async () => heard);
   });
   const cut = await findCausalCut(logs, clock);
   for (const [shard, { path, base }] of shards.entries()) {
-    if (must(logs[shard]).first > base.appliedIndex + 1) throw nodeTooOldError(path);
+    if (must(logs[shard]).first > base.appliedIndex + 1) throw nodeBehindTrimmedLogError(path);
   }
   return cut;
 }
@@ -104,10 +107,14 @@ async function reachCut(
   const meta = must(shards[META_SHARD]);
   // Erase the previously recorded log positions first. An interrupted flush leaves a store that
   // reports its old position but has newer run files.
-  await nodeFile(disk, meta.path).write({ log: meta.logMadeAt });
+  await nodeStateFile(disk, meta.path).write({ log: meta.logMadeAt });
   const reaching = shards.map(async ({ path, base, log, logMadeAt }, shard) => {
-    const stopped = await applyLog(path, must(cut[shard]), { ...parts, base, stream: log });
-    await nodeFile(disk, path).write({ log: logMadeAt, stopped });
+    const stopped = await applyClusterLogUpTo(path, must(cut[shard]), {
+      ...parts,
+      base,
+      stream: log,
+    });
+    await nodeStateFile(disk, path).write({ log: logMadeAt, stopped });
     return stopped;
   });
   // Wait for all shards even if one fails, because no store may be closed while it is being
@@ -115,7 +122,7 @@ async function reachCut(
   const all = await allSettledOrThrow(reaching);
   if (storedShardCount(meta.base) > shards.length)
     throw missingShardError(meta.path, shards.length);
-  await nodeFile(disk, meta.path).write({
+  await nodeStateFile(disk, meta.path).write({
     log: meta.logMadeAt,
     stopped: must(all[META_SHARD]),
     cut,

@@ -4,7 +4,7 @@ import { StoppedNode } from "../../../test/support/stopped-shards.ts";
 import { logIndex } from "../../base/ids.ts";
 import { detachShards } from "./detach-shards.ts";
 import type { DetachShardsOptions } from "./detach-shards.ts";
-import { shardsOfNode } from "../../engine/layout/directories.ts";
+import { listClusteredShards } from "../../engine/layout/directories.ts";
 import { throwIfDetachInterrupted } from "../../engine/open/shard-directories.ts";
 
 const detached = [
@@ -32,7 +32,7 @@ test("detachShards() needs the servers, unless all stores are at the recorded cu
   await assert.rejects(detach(), ways);
   await node.align();
   await detach();
-  assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
+  assert.deepEqual(await listClusteredShards(node.disk, "data"), []);
   // A second run, such as from flags that were left in a script, changes nothing.
   await detach({ connect: () => assert.fail() });
   assert.equal(node.logged.length, 2);
@@ -53,6 +53,6 @@ test("detachShards() resumes at the same cut wherever it was interrupted", async
     await detach({ connect });
     await throwIfDetachInterrupted(node.disk, "data");
     assert.deepEqual([node.logged, node.applied], [detached, [2, 1]]);
-    assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
+    assert.deepEqual(await listClusteredShards(node.disk, "data"), []);
   }
 });

@@ -6,14 +6,14 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { nodeFile } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { beginLocalLog } from "../../engine/open/leave-cluster.ts";
+import { startStandaloneLog } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
 import { alignShards } from "./align-shards.ts";
 import type { AlignShardsDependencies } from "./align-shards.ts";
-import { shardsOfNode } from "../../engine/layout/directories.ts";
+import { listClusteredShards } from "../../engine/layout/directories.ts";
 import { withStoppedShards } from "./stopped-shards.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
@@ -28,7 +28,7 @@ export interface DetachShardsOptions extends Omit<DetachOptions, "connect"> {
  */
 export async function detachShards(dataDir: string, options: DetachShardsOptions): Promise<void> {
   const { disk, connect } = options;
-  if ((await shardsOfNode(disk, dataDir)).length === 0) return;
+  if ((await listClusteredShards(disk, dataDir)).length === 0) return;
   await withStoppedShards(dataDir, options, async (shards) => {
     const isBegun = shards.some(({ isAlone }) => isAlone);
     const ends =
@@ -36,12 +36,12 @@ export async function detachShards(dataDir: string, options: DetachShardsOptions
         ? recordedEnds(shards)
         : await alignShards(shards, { ...options, connect });
     if (ends === undefined) throw notAligned(dataDir, isBegun);
-    const file = nodeFile(disk, dataDir);
+    const file = nodeStateFile(disk, dataDir);
     const state = await file.read();
     if (state !== undefined) await file.write({ ...state, isDetaching: true });
     for (const [shard, { path, isAlone }] of [...shards.entries()].toReversed()) {
-      if (!isAlone) await beginLocalLog(path, must(ends[shard]), options);
-      await nodeFile(disk, path).remove();
+      if (!isAlone) await startStandaloneLog(path, must(ends[shard]), options);
+      await nodeStateFile(disk, path).remove();
     }
   });
 }

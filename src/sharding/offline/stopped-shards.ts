@@ -1,6 +1,6 @@
 /** Locks the directories of all shards of a stopped node, and opens their stores. */
-import { nodeFile } from "../../cluster/node-file.ts";
-import type { NodeState } from "../../cluster/node-file.ts";
+import { nodeStateFile } from "../../cluster/node-file.ts";
+import type { StoredNodeState } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
@@ -18,7 +18,7 @@ export interface StoppedShard {
   readonly path: string;
   readonly base: BaseTree;
   /** The contents of the file `node` when the directory was locked. */
-  readonly state: NodeState | undefined;
+  readonly state: StoredNodeState | undefined;
   /** Whether the shard is standalone, with a local log instead of the cluster's. */
   readonly isAlone: boolean;
 }
@@ -43,7 +43,7 @@ export async function withStoppedShards(
       const base = await openStore(`${path}/store`);
       closers.push(() => base.close());
       const isAlone = (await findLogDirectory(disk, path)) !== undefined;
-      shards.push({ path, base, isAlone, state: await nodeFile(disk, path).read() });
+      shards.push({ path, base, isAlone, state: await nodeStateFile(disk, path).read() });
     }
     await work(shards);
   } finally {

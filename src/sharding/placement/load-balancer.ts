@@ -3,7 +3,7 @@
  * next-move.ts. It runs on the meta shard and stores nothing: each `LoadUnitKind` knows where its
  * units are, and moves them.
  */
-import type { Links } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { LOAD_DIFFERENCE_MIN, loadsByShard, chooseNextMove } from "./next-move.ts";
@@ -31,7 +31,7 @@ export interface LoadUnitKind {
 
 export interface LoadBalancerDependencies {
   readonly clock: Clock;
-  readonly links: Pick<Links, "linkToken" | "isClosed" | "olderNode">;
+  readonly links: Pick<ShardLinkManager, "linkToken" | "isClosed" | "olderNode">;
   /** Returns the shards that own hash slots both now and in the shard plan. */
   readonly owners: () => readonly number[];
 }

@@ -4,7 +4,7 @@
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { Documents } from "../../engine/documents/documents.ts";
+import type { DocumentService } from "../../engine/documents/documents.ts";
 import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
 import type {
   BucketLayout,
@@ -19,7 +19,7 @@ import type { ShardedTopics } from "../topics/sharded-topics.ts";
 
 export interface LocatorDependencies extends LocalShard, Pick<ShardLocator, "checkCurrent"> {
   readonly self: ShardProcess;
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   readonly topics: ShardedTopics;
 }
 

@@ -13,7 +13,7 @@
 import { isUtf8 } from "node:buffer";
 import { must } from "../../base/assert.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { createPacingContext, Pacer } from "../../influxql/select/plan/pacer.ts";
@@ -65,10 +65,10 @@ export interface RemoteWriteBodyRef {
 }
 
 export interface DirectWritesDependencies {
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly points: LinkService<PointShardCalls>;
+  readonly points: ShardRpcClient<PointShardCalls>;
   readonly spread: ShardedPointStore;
   readonly writer: LineWriter;
   readonly bypass: FeedBypass;
@@ -76,7 +76,7 @@ export interface DirectWritesDependencies {
 
 export class DirectWrites {
   readonly #parts: DirectWritesDependencies;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
    */

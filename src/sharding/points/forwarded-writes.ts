@@ -4,10 +4,10 @@
  * parsed there.
  */
 import { CronosError } from "../../base/errors.ts";
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesAccess, SeriesCaller } from "../../engine/operations/series-access.ts";
-import type { Users } from "../../engine/auth/users.ts";
+import type { UserStore } from "../../engine/auth/users.ts";
 import type {
   SeriesWriteService,
   LineWriteRequest,
@@ -16,7 +16,7 @@ import { OFFLOADED_BODY_BYTES_MIN } from "./direct-writes.ts";
 import type { DirectWrites } from "./direct-writes.ts";
 
 export interface WritePermissions {
-  readonly users: Users;
+  readonly users: UserStore;
   readonly access: SeriesAccess;
 }
 
@@ -47,7 +47,7 @@ interface Calls {
 }
 
 interface ForwardedWritesDependencies {
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   readonly writes: SeriesWriteService;
   readonly direct: DirectWrites;
   readonly rights: WritePermissions;
@@ -57,7 +57,7 @@ const noLines = new Uint8Array(0);
 
 export class ForwardedWrites {
   readonly #parts: ForwardedWritesDependencies;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   readonly #running = new Set<Promise<unknown>>();
 
   constructor(parts: ForwardedWritesDependencies) {

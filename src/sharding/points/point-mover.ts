@@ -18,7 +18,7 @@ import { intersectIds } from "../../models/series/index/series-ids.ts";
 import { splitBatch } from "../../models/series/lines/split-batch.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { leftoverPointsKey, decodeSlotMap } from "../../engine/layout/rows.ts";
+import { pointCleanupSlotMapKey, decodeSlotMap } from "../../engine/layout/rows.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
 import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
 
@@ -52,7 +52,7 @@ export class PointMover {
 
   hasReached(wanted: SlotMap): boolean {
     const { points, spread } = this.#models;
-    const isClean = this.#shard.tip.get(leftoverPointsKey) === undefined;
+    const isClean = this.#shard.tip.get(pointCleanupSlotMapKey) === undefined;
     // A move to a single shard is complete only when the outbox of points is empty too, because an
     // unsharded database never delivers it.
     return spread.map.hasReached(wanted) && isClean && points.isSpread === wanted.shards.length > 1;
@@ -105,7 +105,7 @@ export class PointMover {
 
   #settle(tx: Transaction, map: SlotMap): void {
     this.#models.spread.setMap(tx, map.settled());
-    tx.put(leftoverPointsKey, jsonBytes(map));
+    tx.put(pointCleanupSlotMapKey, jsonBytes(map));
   }
 
   async #copyMeasurement(measurement: Measurement, only?: Uint32Array): Promise<void> {
@@ -166,7 +166,7 @@ export class PointMover {
    * series may return to a shard only after its old points there are deleted.
    */
   async #dropLeftBehind(): Promise<void> {
-    const row = this.#shard.tip.get(leftoverPointsKey);
+    const row = this.#shard.tip.get(pointCleanupSlotMapKey);
     if (row === undefined) return;
     const { spread } = this.#models;
     const map = decodeSlotMap(row);
@@ -177,13 +177,13 @@ export class PointMover {
         service.call(source, "keepOnly", spread.map.toJSON()),
       );
     }
-    // Empty the outbox before deleting the `leftoverPointsKey` row. Without that row, a single
+    // Empty the outbox before deleting the `pointCleanupSlotMapKey` row. Without that row, a single
     // shard opens as an unsharded database, which never delivers the outbox.
     while (spread.map.shards.length === 1 && spread.isInUse)
       await spread.outbox.betweenRounds(() => {});
     await this.#shard.execute((tx) => {
       tx.useReserve();
-      tx.delete(leftoverPointsKey);
+      tx.delete(pointCleanupSlotMapKey);
     });
   }
 

@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import { SerialQueue } from "../../engine/common/serial-queue.ts";
 import { MemoryScope } from "../../influxql/memory-account.ts";
@@ -39,7 +39,7 @@ import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
 const WAITS_MAX = 64;
 
 export interface PointServiceDependencies {
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   readonly shard: Shard;
   readonly clock: Clock;
   readonly models: SeriesModels;
@@ -54,7 +54,7 @@ interface OpenView {
   readonly abort: AbortController;
 }
 
-export function servePoints(parts: PointServiceDependencies): LinkService<PointShardCalls> {
+export function servePoints(parts: PointServiceDependencies): ShardRpcClient<PointShardCalls> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);

@@ -8,7 +8,7 @@
  * A publish with a priority, or one that replaces by id, first waits for the topic to be
  * consolidated on one shard.
  */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isOlderOrigin } from "../../models/events/dedup/known-id.ts";
 import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
@@ -35,7 +35,7 @@ export interface DeduplicatingPublisherDependencies extends Pick<
   readonly routes: TopicRoutes;
   readonly places: TopicLocations;
   readonly calls: TopicCalls;
-  readonly topicParts: LinkService<TopicPartCalls>;
+  readonly topicParts: ShardRpcClient<TopicPartCalls>;
   readonly placer: Pick<TopicPlacer, "gather">;
 }
 

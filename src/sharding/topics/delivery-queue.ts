@@ -8,7 +8,7 @@ import type { Timer } from "../../ports/clock.ts";
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
+  EncodedEventSubscriber,
 } from "../../engine/events/encoded-events.ts";
 import { deliveryBytes } from "./hosted-streams.ts";
 import type { TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
@@ -42,7 +42,7 @@ export interface DeliveryQueueDependencies extends Pick<
   "model" | "clock"
 > {
   readonly options: EncodedSubscribeOptions;
-  readonly subscriber: EncodedSubscriber;
+  readonly subscriber: EncodedEventSubscriber;
   readonly legs: ReadonlyMap<number, ShardSubscription>;
   /** Returns whether some per-shard subscriptions are still being opened. */
   readonly isJoining: () => boolean;
@@ -107,7 +107,7 @@ export class DeliveryQueue {
     this.#pass();
   }
 
-  /** Sets the number of busy handlers. See EncodedSubscription.occupied(). */
+  /** Sets the number of busy handlers. See EncodedEventSubscription.occupied(). */
   occupy(handlers: number): void {
     this.#occupied = handlers;
     this.shareHandlers();

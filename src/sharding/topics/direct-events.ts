@@ -10,12 +10,12 @@ import { activeTraceFields } from "../../ports/trace-context.ts";
 import type {
   DeliveryTopic,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../engine/events/encoded-events.ts";
-import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-poll.ts";
+import type { EventPollHandle, EventPollOptions } from "../../engine/events/event-poll.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
-import type { EventsService, EventsServiceScope } from "../../engine/events/events-service.ts";
+import type { EventsService, NamespaceEventsOptions } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
@@ -94,8 +94,8 @@ export class DirectEvents {
 
   async subscribeEncoded(
     options: EncodedSubscribeOptions,
-    subscriber: EncodedSubscriber,
-  ): Promise<EncodedSubscription> {
+    subscriber: EncodedEventSubscriber,
+  ): Promise<EncodedEventSubscription> {
     const { isVisible } = this.scope;
     this.#parts.checkCurrent();
     // The warning about a mistyped topic suggests another topic. It is omitted for restricted
@@ -109,7 +109,7 @@ export class DirectEvents {
     return this.local.work(...args);
   }
 
-  takeEncoded(options: EventPollOptions): EncodedPoll {
+  takeEncoded(options: EventPollOptions): EventPollHandle {
     return startRoutedTake(this.streamParts, options);
   }
 
@@ -125,7 +125,7 @@ export class DirectEvents {
     return this.local.countsOfTopics();
   }
 
-  protected get scope(): EventsServiceScope {
+  protected get scope(): NamespaceEventsOptions {
     return this.local.scope;
   }
 

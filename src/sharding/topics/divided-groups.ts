@@ -5,7 +5,7 @@
  */
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { checkGroupName, checkSeekOffset } from "../../models/events/groups/groups.ts";
 import { randomName } from "../../models/events/groups/random-name.ts";
@@ -23,7 +23,7 @@ export interface DividedGroupsDependencies extends Pick<
   "model" | "shard" | "random" | "links"
 > {
   readonly calls: TopicCalls;
-  readonly topicParts: LinkService<TopicPartCalls>;
+  readonly topicParts: ShardRpcClient<TopicPartCalls>;
 }
 
 type Admission = Pick<EncodedSubscribeOptions, "privateGroup">;
@@ -37,7 +37,7 @@ interface Calls {
 /** Callers must keep the topic from moving while they use these methods. */
 export class DividedGroups {
   readonly #parts: DividedGroupsDependencies;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
   /** The tail of each topic's queue of group changes. It never rejects. */

@@ -2,7 +2,7 @@
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { awaitAllWrites, throwPartlyApplied } from "../../base/outcome.ts";
-import type { Links, LinkService } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
@@ -48,9 +48,9 @@ const merges = {
 };
 
 export interface DividedTopicDependencies {
-  readonly links: Pick<Links, "olderNode">;
+  readonly links: Pick<ShardLinkManager, "olderNode">;
   readonly groups: DividedGroups;
-  readonly topicParts: LinkService<TopicPartCalls>;
+  readonly topicParts: ShardRpcClient<TopicPartCalls>;
   on<Name extends TopicCallName>(
     shard: number,
     name: Name,

@@ -4,7 +4,7 @@
  * ends when the link to that process closes.
  */
 import { CronosError } from "../../base/errors.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { MovedMemberState } from "../../models/events/groups/group.ts";
 import type { WatchNotice } from "../../models/events/history/topic-watchers.ts";
@@ -13,8 +13,8 @@ import type {
   EncodedDelivery,
   EncodedEvent,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../engine/events/encoded-events.ts";
 import type { EventPollOptions } from "../../engine/events/event-poll.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
@@ -52,7 +52,7 @@ export type TopicStreamMessage =
   | readonly ["notice", notice: WatchNotice]
   | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
-interface SubscriptionAddress extends StreamAddress, Pick<EncodedSubscriber, "origin"> {
+interface SubscriptionAddress extends StreamAddress, Pick<EncodedEventSubscriber, "origin"> {
   readonly isShared: boolean;
   /**
    * Whether the subscriber's process routes to each shard itself. The previous software version
@@ -86,7 +86,7 @@ interface Hosted {
 }
 
 export class HostedStreams {
-  readonly service: LinkService<StreamCalls>;
+  readonly service: ShardRpcClient<StreamCalls>;
   /**
    * The meta shard's routed events API, for subscribers that do not route themselves. See
    * SubscriptionAddress.isDirect.
@@ -152,7 +152,7 @@ export class HostedStreams {
 
   async #subscribe(from: number, ...[place, options]: Parameters<StreamCalls["subscribe"]>) {
     const { id, origin, isShared, namespaceId } = place;
-    let subscription: EncodedSubscription | undefined;
+    let subscription: EncodedEventSubscription | undefined;
     let unreadBytes = 0;
     let isGivingBack = false;
     const over = (...news: TopicStreamMessage): void => {
@@ -170,7 +170,7 @@ export class HostedStreams {
       },
     };
     this.#hosted.set(id, hosted);
-    const subscriber: EncodedSubscriber = {
+    const subscriber: EncodedEventSubscriber = {
       origin,
       deliver: (delivery) => {
         this.#send(id, "deliver", plain(delivery), subscription?.resumeId(delivery.deliveryId));
@@ -246,7 +246,7 @@ function requesterOf(id: number): number {
  * Applies a command to a subscription. Returns a promise only if the command ends the subscription.
  */
 function applyCommand(
-  subscription: EncodedSubscription,
+  subscription: EncodedEventSubscription,
   order: SubscriptionCommand,
 ): Promise<void> | undefined {
   switch (order[0]) {

@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID } from "../../models/events/messages/topic-ref.ts";
@@ -42,7 +42,7 @@ export interface OutboxSenderDependencies extends TopicRoutingDependencies {
 
 export class OutboxSender {
   readonly #parts: OutboxSenderDependencies;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   #round: Promise<void> | undefined;
   #isAwake = false;
   /**

@@ -1,5 +1,5 @@
 /** The calls that the meta shard makes to the shards of a divided topic. */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
@@ -38,7 +38,7 @@ export function serveTopicParts({
   model,
   shard,
   events,
-}: TopicRoutingDependencies): LinkService<TopicPartCalls> {
+}: TopicRoutingDependencies): ShardRpcClient<TopicPartCalls> {
   const open = (topicId: number): Topic => {
     const topic = model.catalog.byId(topicId);
     if (topic === undefined || topic.away !== undefined) throw topicMovedError(topic?.name ?? "");

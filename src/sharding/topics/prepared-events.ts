@@ -6,7 +6,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { AuditActor, AuditEntry, AuditLog } from "../../engine/auth/audit-log.ts";
 import { checkDuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
@@ -76,7 +76,7 @@ export interface PreparedEventsDependencies extends TopicRoutingDependencies {
 }
 
 export class PreparedEvents {
-  readonly service: LinkService<EventChangeCalls>;
+  readonly service: ShardRpcClient<EventChangeCalls>;
   /** The callbacks in this process that are waiting for results, by shard and transaction id. */
   readonly listeners = new Map<string, (results: readonly TopicChangeResult[]) => void>();
   readonly #parts: PreparedEventsDependencies;

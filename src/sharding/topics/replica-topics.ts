@@ -1,5 +1,5 @@
 /** Serves stale reads of topics from this node's replicas of their shards. See node-replicas.ts. */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
@@ -49,7 +49,7 @@ export class ReplicaTopics {
    */
   shares: Shares = new Map();
   readonly #parts: TopicRoutingDependencies & ReturnType<typeof offer>;
-  readonly #service: LinkService<Pick<ReplicaTopics, "has">>;
+  readonly #service: ShardRpcClient<Pick<ReplicaTopics, "has">>;
 
   constructor(parts: TopicRoutingDependencies) {
     this.#parts = { ...parts, ...offer(parts) };

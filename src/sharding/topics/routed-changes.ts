@@ -11,8 +11,8 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { unknownOutcomeError } from "../../base/outcome.ts";
-import { RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
@@ -55,7 +55,7 @@ export interface RoutedChangesDependencies extends TopicRoutingDependencies {
   readonly routes: TopicRoutes;
   readonly places: TopicLocations;
   readonly preparedEvents: PreparedEvents;
-  readonly placement: LinkService<PlacementCalls>;
+  readonly placement: ShardRpcClient<PlacementCalls>;
 }
 
 export interface PendingTopicChange {
@@ -249,7 +249,7 @@ export class RoutedChanges implements DeferredChanges {
       if (
         await awaitWithTimeout(
           clock,
-          links.linkToken(shard) === link ? RESTART_WAIT_MS_MAX : 0,
+          links.linkToken(shard) === link ? SHARD_RESTART_WAIT_MS_MAX : 0,
           heard,
         )
       )

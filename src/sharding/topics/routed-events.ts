@@ -1,7 +1,7 @@
 /** Implements the event operations that need custom routing on the meta shard. */
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { awaitResult, endsResultWait } from "../../engine/events/await-result.ts";
+import { awaitResult, isResultFinalOrUpdated } from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -10,7 +10,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type {
   EncodedEvent,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
+  EncodedEventSubscriber,
 } from "../../engine/events/encoded-events.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
@@ -134,7 +134,7 @@ export class RoutedEvents extends DirectEvents {
     const read = () => this.at(name, "result", [name, id]);
     return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
       const value = await read();
-      if (leftMs === 0 || endsResultWait(value, options)) return value;
+      if (leftMs === 0 || isResultFinalOrUpdated(value, options)) return value;
       const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
       const waits = shardsOfTopic(this.#find(name)).map((shard) => {
         const signal = shard === META_SHARD ? options.signal : undefined;
@@ -145,7 +145,10 @@ export class RoutedEvents extends DirectEvents {
     });
   }
 
-  override async subscribeEncoded(options: EncodedSubscribeOptions, subscriber: EncodedSubscriber) {
+  override async subscribeEncoded(
+    options: EncodedSubscribeOptions,
+    subscriber: EncodedEventSubscriber,
+  ) {
     const parts = this.streamParts;
     const { parts: own, isVisible } = this.scope;
     const warning = own.topics.typoWarning(topicRef(parts.namespaceId, options.topic), isVisible);

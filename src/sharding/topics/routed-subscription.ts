@@ -14,8 +14,8 @@ import { randomName } from "../../models/events/groups/random-name.ts";
 import type {
   EncodedEventsApi,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../engine/events/encoded-events.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { DeliveryQueue } from "./delivery-queue.ts";
@@ -43,13 +43,13 @@ export interface TopicStreamDependencies extends Pick<
 
 interface SubscriptionRequest {
   readonly options: EncodedSubscribeOptions;
-  readonly subscriber: EncodedSubscriber;
+  readonly subscriber: EncodedEventSubscriber;
   readonly events: Pick<EncodedEventsApi, "settleEncoded">;
   /** Whether a warning from a shard is passed on to the subscriber. */
   readonly isWarned: boolean;
 }
 
-export class RoutedSubscription implements EncodedSubscription {
+export class RoutedSubscription implements EncodedEventSubscription {
   subscriptionId: string;
   warning?: string;
   readonly #parts: TopicStreamDependencies;

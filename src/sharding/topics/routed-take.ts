@@ -2,7 +2,7 @@
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { POLL_BYTES_MAX } from "../../engine/events/event-poll.ts";
-import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-poll.ts";
+import type { EventPollHandle, EventPollOptions } from "../../engine/events/event-poll.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { deliveryBytes } from "./hosted-streams.ts";
 import type { TopicStreamDependencies } from "./routed-subscription.ts";
@@ -20,11 +20,11 @@ type Taken = readonly EncodedDelivery[] | undefined;
 export function startRoutedTake(
   parts: TopicStreamDependencies,
   options: EventPollOptions,
-): EncodedPoll {
+): EventPollHandle {
   return new RoutedTake(parts, options);
 }
 
-class RoutedTake implements EncodedPoll {
+class RoutedTake implements EventPollHandle {
   readonly taken: Promise<readonly EncodedDelivery[]>;
   readonly #parts: TopicStreamDependencies;
   readonly #options: EventPollOptions;

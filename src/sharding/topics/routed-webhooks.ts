@@ -2,7 +2,7 @@
  * Routes webhook calls to the right shard. A webhook is stored on the shard of its topic, whose
  * process sends the webhook's requests.
  */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -14,7 +14,7 @@ import type { TopicLocation } from "./topic-location.ts";
 export function serveWebhookCalls({
   links,
   webhooks: { localStore: own },
-}: TopicRoutingDependencies): LinkService<WebhookStore> {
+}: TopicRoutingDependencies): ShardRpcClient<WebhookStore> {
   return links.offer<WebhookStore>("webhooks", {
     list: (_from, namespaceId) => own.list(namespaceId),
     put: (_from, place, request) => own.put(place, request),
@@ -28,7 +28,7 @@ export function serveWebhookCalls({
  */
 export function createRoutedWebhookStore(
   parts: RoutedEventsDependencies,
-  service: LinkService<WebhookStore>,
+  service: ShardRpcClient<WebhookStore>,
 ): WebhookStore {
   const { routes, places, placer, links } = parts;
   const finder = (place: WebhookRef) => () => places.find(place.namespaceId, place.topic);

@@ -1,6 +1,6 @@
 /** Runs the monitor's topic queries on the shards that have the topics, and merges the results. */
 import { encodeKeyU48, KEY_U48_MAX } from "../../base/key.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { topicIdsOf } from "../../engine/monitor/monitor.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
@@ -24,16 +24,16 @@ import {
 import type {
   DeadLetterErrorSummary,
   DeadLetterPage,
-  DeadLetterSearch,
+  DeadLetterSearchQuery,
 } from "../../engine/monitor/search-dead-letters.ts";
 import type { FoundEvent, SearchPage, SearchQuery } from "../../engine/monitor/search-events.ts";
 import type {
   RemoteMonitorCalls,
-  EventDetails,
+  EventStateAndHistory,
   GroupRef,
   TopicIds,
-  LocalTopicReads,
-  TopicReads,
+  LocalTopicMonitoringReader,
+  TopicMonitoringReader,
 } from "../../engine/monitor/topic-reads.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import {
@@ -57,9 +57,9 @@ import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-location
 const SEARCH_MS = 200;
 const POINTS_MS_MAX = 2_000;
 
-type Name = Exclude<keyof LocalTopicReads, "watch">;
-type Result<Read extends Name> = Awaited<ReturnType<LocalTopicReads[Read]>>;
-type Reads = LinkService<{ read(name: Name, args: readonly unknown[]): unknown }>;
+type Name = Exclude<keyof LocalTopicMonitoringReader, "watch">;
+type Result<Read extends Name> = Awaited<ReturnType<LocalTopicMonitoringReader[Read]>>;
+type Reads = ShardRpcClient<{ read(name: Name, args: readonly unknown[]): unknown }>;
 
 export function serveTopicReads({ links, monitors, shard }: TopicRoutingDependencies): Reads {
   return links.offer("topic reads", {
@@ -71,7 +71,7 @@ export function serveTopicReads({ links, monitors, shard }: TopicRoutingDependen
   });
 }
 
-export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
+export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCalls {
   readonly #parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads };
 
   constructor(parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads }) {
@@ -145,7 +145,7 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     });
   }
 
-  async life(topicId: number, id: string): Promise<EventDetails | undefined> {
+  async life(topicId: number, id: string): Promise<EventStateAndHistory | undefined> {
     const read = await this.#each([topicId], (shard) => this.#read(shard, "life", topicId, id));
     const lives = read.filter((each) => each !== undefined);
     if (lives.length <= 1) return lives[0];
@@ -161,14 +161,14 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     return { whereabouts, history: history.sort((a, b) => a.time - b.time) };
   }
 
-  async deadLetters(ids: TopicIds, query: DeadLetterSearch): Promise<DeadLetterPage> {
+  async deadLetters(ids: TopicIds, query: DeadLetterSearchQuery): Promise<DeadLetterPage> {
     const pages = await this.#each(ids, (shard, own) =>
       this.#read(shard, "deadLetters", own, query),
     );
     return mergeDeadLetterPages(pages, query);
   }
 
-  async deadErrors(...[ids, filter]: Parameters<TopicReads["deadErrors"]>) {
+  async deadErrors(...[ids, filter]: Parameters<TopicMonitoringReader["deadErrors"]>) {
     const read = await this.#each(ids, (shard, own) =>
       this.#read(shard, "deadErrors", own, filter),
     );
@@ -178,7 +178,7 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     return { errors, complete: read.every(({ complete }) => complete) };
   }
 
-  async schedules(...[ids, query]: Parameters<TopicReads["schedules"]>) {
+  async schedules(...[ids, query]: Parameters<TopicMonitoringReader["schedules"]>) {
     const read = (shard: number, own: TopicIds) => this.#read(shard, "schedules", own, query);
     return mergeSchedulePages(
       await this.#each(this.#scheduled(ids), read),
@@ -186,13 +186,13 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     );
   }
 
-  async runs(...[ids, query]: Parameters<TopicReads["runs"]>) {
+  async runs(...[ids, query]: Parameters<TopicMonitoringReader["runs"]>) {
     const read = (shard: number, own: TopicIds) => this.#read(shard, "runs", own, query);
     const limit = Math.min(query.limit ?? Infinity, SCHEDULES_PER_RUNS_PAGE_MAX);
     return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), limit);
   }
 
-  async withLastRuns(...[schedules]: Parameters<TopicReads["withLastRuns"]>) {
+  async withLastRuns(...[schedules]: Parameters<TopicMonitoringReader["withLastRuns"]>) {
     const ids = this.#scheduled([...new Set(schedules.map(([topicId]) => topicId))]);
     const read = await this.#each(ids, async (shard, own) => {
       const here = new Set(own);
@@ -204,7 +204,9 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     return schedules.map((each) => found.get(each) ?? each[1]);
   }
 
-  async checkGroup(...[ids, filter]: Parameters<TopicReads["checkGroup"]>): Promise<void> {
+  async checkGroup(
+    ...[ids, filter]: Parameters<TopicMonitoringReader["checkGroup"]>
+  ): Promise<void> {
     if (filter.topic === undefined || filter.group === undefined) return;
     await this.#each(ids, (shard, own) => this.#read(shard, "checkGroup", own, filter));
   }
@@ -267,7 +269,11 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
   }
 
-  #read<Read extends Name>(shard: number, name: Read, ...args: Parameters<LocalTopicReads[Read]>) {
+  #read<Read extends Name>(
+    shard: number,
+    name: Read,
+    ...args: Parameters<LocalTopicMonitoringReader[Read]>
+  ) {
     return this.#parts.reads.call(shard, "read", name, args) as Promise<Result<Read>>;
   }
 
@@ -322,7 +328,7 @@ function runsOf(topics: readonly Topic[]): Topic[][] {
  */
 export function mergeDeadLetterPages(
   pages: readonly DeadLetterPage[],
-  query: DeadLetterSearch,
+  query: DeadLetterSearchQuery,
 ): DeadLetterPage {
   const placeOf = (cursor: DeadLetterCursor) => {
     const parts = cursor.map((each) =>

@@ -1,7 +1,7 @@
 /** Sends calls of the events API to the shard that has their topic, and runs them there. */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
@@ -41,7 +41,7 @@ interface Calls {
 export class TopicCalls {
   /** The events API that routes to all shards. Only the meta shard has it. */
   routed: NamespaceEventsApi | undefined;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   readonly #parts: TopicRoutingDependencies;
 
   constructor(parts: TopicRoutingDependencies) {

@@ -7,12 +7,12 @@ import type { CronosError } from "../../base/errors.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import type { AuditActor } from "../../engine/auth/audit-log.ts";
 import type { PublishReceipt } from "../../engine/events/events-api.ts";
-import { createRoutedEventsScope } from "../../engine/events/events-scope.ts";
+import { createShardTransactionEventsApi } from "../../engine/events/events-scope.ts";
 import type { DuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
-import { applyEventChange } from "../../engine/library/event-change.ts";
-import type { EventChange } from "../../engine/library/event-change.ts";
+import { applyDeferredEventOperation } from "../../engine/library/event-change.ts";
+import type { DeferredEventOperation } from "../../engine/library/event-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
@@ -47,7 +47,7 @@ export interface TopicChangeOptions {
   readonly actor?: AuditActor;
 }
 
-export type TopicChange = (Exclude<EventChange, { kind: "batch" }> | BatchChange) &
+export type TopicChange = (Exclude<DeferredEventOperation, { kind: "batch" }> | BatchChange) &
   TopicChangeOptions;
 
 /** One of the steps that create a batch, or a message from a shard's outbox. */
@@ -102,10 +102,10 @@ export function applyTopicChange(
 ): TopicChangeResult {
   const { namespaceId } = change;
   const { results } = model;
-  const events = createRoutedEventsScope(model, tx, namespaceId);
+  const events = createShardTransactionEventsApi(model, tx, namespaceId);
   if (change.kind === "publish") return { receipt: events.publish(change.event, change.options) };
-  if ("selector" in change) return { count: applyEventChange(events, change) as number };
-  if (change.kind === "settle") applyEventChange(events, change);
+  if ("selector" in change) return { count: applyDeferredEventOperation(events, change) as number };
+  if (change.kind === "settle") applyDeferredEventOperation(events, change);
   else if (change.kind === "children") results.batches.addChildren(tx, change);
   else if (change.kind === "join") results.batches.addJoin(tx, change);
   else if (change.kind === "record") results.batches.record(tx, change.batch);

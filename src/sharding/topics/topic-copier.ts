@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { encodeKeyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { survivesTopicMove } from "../../models/events/topic-lifecycle.ts";
 import type { GroupRow } from "../../models/events/groups/group.ts";
@@ -106,7 +106,7 @@ export interface TopicCopyCalls {
 }
 
 export class TopicCopier {
-  readonly service: LinkService<TopicCopyCalls>;
+  readonly service: ShardRpcClient<TopicCopyCalls>;
   readonly #parts: TopicRoutingDependencies;
   readonly #rows: RowMover<MovingTopic, TopicRow>;
   /** Whether this shard is sending only some partitions of a topic. */

@@ -2,7 +2,7 @@
  * The dependencies of the topic routing code: the local engine's services and the links to other
  * shards.
  */
-import type { Links } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/links.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -26,7 +26,7 @@ export interface LocalEventDependencies {
 export interface TopicRoutingDependencies extends LocalEventDependencies {
   readonly clock: Clock;
   readonly random: Random;
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   /** Whether `links` connects the replicas of one node, for stale reads. */
   readonly isCopy?: boolean;
   /**

@@ -1,5 +1,5 @@
 /** Periodically collects each shard's publish counts and metrics on the meta shard. */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -57,7 +57,7 @@ interface Calls {
 
 export class TopicLoads {
   readonly #parts: TopicRoutingDependencies;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The publish counts that all shards have reported since the last take(), by topic id. */
   readonly #published = new Map<number, TopicPublishCount>();
   #timer: Timer | undefined;

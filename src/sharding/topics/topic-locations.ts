@@ -6,7 +6,7 @@
  * A process that has missed an update is refused by the shard that it calls: see topicMovedError().
  */
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import {
   topicRefName,
@@ -48,7 +48,7 @@ export class TopicLocations {
   version = 0;
   readonly #parts: TopicRoutingDependencies;
   readonly #routes: TopicRoutes;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
   readonly #byId = new Map<number, TopicLocation>();
   readonly #byName = new Map<string, TopicLocation>();

@@ -2,11 +2,11 @@
  * Keeps this shard's transaction branches (branch.ts) for the clients of all processes, and serves
  * the calls that coordinators make to them.
  */
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
 import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
-import type { ExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
+import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -30,7 +30,7 @@ import {
 
 export interface OperationRequest extends KeyAccess {
   readonly namespace: string;
-  readonly assumed: ExpectedNamespace | undefined;
+  readonly assumed: ExpectedNamespaceResolution | undefined;
   /** The id of the caller's transaction, if it has one. */
   readonly transaction?: string | undefined;
   readonly name: KeyOperation;
@@ -59,7 +59,7 @@ export interface BranchCalls {
    * Makes the commit fail unless the namespaces have these ids after the commit-time operations
    * that were queued so far.
    */
-  assume(client: number, namespaces: readonly ExpectedNamespace[]): void;
+  assume(client: number, namespaces: readonly ExpectedNamespaceResolution[]): void;
   prepare(client: number, decider: number, holdsNothing?: boolean): RankedCommitStamp | undefined;
   /** Waits until the preceding prepare() has its locks. See TransactionBranch.holdsLocks. */
   holdsLocks(client: number): boolean;
@@ -86,7 +86,7 @@ export interface BranchCalls {
 }
 
 export class TransactionBranches {
-  readonly service: LinkService<BranchCalls>;
+  readonly service: ShardRpcClient<BranchCalls>;
   readonly #host: BranchHost;
   /** The branches, by process and client. */
   readonly #all: Map<number, TransactionBranch>[];
@@ -209,7 +209,10 @@ async function operate(
   return result;
 }
 
-function assume({ session }: TransactionBranch, namespaces: readonly ExpectedNamespace[]): void {
+function assume(
+  { session }: TransactionBranch,
+  namespaces: readonly ExpectedNamespaceResolution[],
+): void {
   if (session.transaction === undefined) throw abortedError(reasonEnded);
   session.transaction.atCommit((tx) => {
     const isTrue = namespaces.every(({ name, id }) => readExpectedNamespace(tx, name).id === id);

@@ -12,7 +12,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { pushToMapList } from "../../base/maps.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { commitDecisionPrefix, preparedTransactionPrefix } from "../../engine/layout/rows.ts";
@@ -65,7 +65,7 @@ export class ConsistentSnapshots {
    */
   delay: (() => Promise<void>) | undefined;
   readonly #host: Host;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   readonly #parts = new Map<number, Part>();
   readonly #trials = new TrialRunner();
   #resume = (): void => {};

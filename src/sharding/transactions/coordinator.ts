@@ -8,7 +8,7 @@ import { toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
@@ -17,7 +17,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import type { ExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
+import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { TransactionBranch } from "./branch.ts";
 import type { BeginRequest, CommitResult } from "./branch-messages.ts";
@@ -85,7 +85,7 @@ export class Coordinator implements TransactionControl {
   /** The client's branch on the local shard. */
   readonly branch: TransactionBranch;
   readonly #host: CoordinatorHost;
-  readonly #service: LinkService<BranchCalls>;
+  readonly #service: ShardRpcClient<BranchCalls>;
   /** The shards on which the client may have a branch. */
   readonly #reached = new Set<number>();
   #open: CrossShardTransaction | undefined;
@@ -316,7 +316,7 @@ export class Coordinator implements TransactionControl {
    * Makes the commit fail unless the namespaces have the ids that the transaction has used for
    * them. See BranchCalls.assume().
    */
-  async assume(namespaces: readonly ExpectedNamespace[]): Promise<void> {
+  async assume(namespaces: readonly ExpectedNamespaceResolution[]): Promise<void> {
     this.use(META_SHARD, true);
     await this.#service.call(META_SHARD, "assume", this.client, namespaces);
   }

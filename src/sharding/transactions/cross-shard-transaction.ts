@@ -18,7 +18,7 @@ import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { shardDownError } from "../../cluster/links.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -66,7 +66,7 @@ export class CrossShardTransaction {
   readonly hooks: (() => void)[] = [];
   deferred: DeferredChanges | undefined;
   readonly #host: Host;
-  readonly #service: LinkService<BranchCalls>;
+  readonly #service: ShardRpcClient<BranchCalls>;
   readonly #client: number;
   readonly #conflictShards: Set<number>;
   #keptAliveAt: number;

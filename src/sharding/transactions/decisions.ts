@@ -7,7 +7,7 @@
  * for many rows at once.
  */
 import { must } from "../../base/assert.ts";
-import type { LinkService } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import { commitDecisionPrefix, noBytes, rowsWithPrefix } from "../../engine/layout/rows.ts";
@@ -30,7 +30,7 @@ export interface CommitDecisionsHost {
 
 export class CommitDecisions {
   readonly #own: LocalShard;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   #isSweeping = false;
 
   constructor(own: LocalShard, host: CommitDecisionsHost) {

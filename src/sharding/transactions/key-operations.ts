@@ -9,8 +9,8 @@ import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
 import { findNearestKey, scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { ListedKey } from "../../models/keys/key-levels.ts";
 import { getStrings, setString } from "../../models/keys/strings.ts";
-import { createKeysScope } from "../../engine/keys/keys-scope.ts";
-import { createZMapScope } from "../../engine/keys/zmap-scope.ts";
+import { createTransactionKeysApi } from "../../engine/keys/keys-scope.ts";
+import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { reasonEnded, abortedError } from "../links/local-shard.ts";
 import { readRows, writeRows } from "./key-rows.ts";
@@ -32,11 +32,11 @@ export interface KeyListSlice {
 export const keyOperations = {
   call(session: Session, method: string, args: readonly unknown[]): unknown {
     const keys = session.keys();
-    return session.write((tx) => methodInvoker(method)(createKeysScope(tx, keys), args));
+    return session.write((tx) => methodInvoker(method)(createTransactionKeysApi(tx, keys), args));
   },
   callMap(session: Session, method: string, args: readonly unknown[]): unknown {
     const space = session.zmap;
-    return session.write((tx) => methodInvoker(method)(createZMapScope(tx, space), args));
+    return session.write((tx) => methodInvoker(method)(createTransactionZMapApi(tx, space), args));
   },
   get(session: Session, names: readonly Key[]): (Buffer | undefined)[] {
     const texts = getStrings(session.view(), session.keys(), names);

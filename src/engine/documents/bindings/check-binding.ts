@@ -9,7 +9,11 @@ import type { BindingUpdateSpec } from "../../../models/documents/bindings.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { compileUpdate } from "../../../mql/update/compile-update.ts";
 import { rejectMultiReplacement } from "../update-documents.ts";
-import { eventFields, filterForEvent, updateForEvent } from "./event-values.ts";
+import {
+  hasSubfieldsByEventField,
+  substituteEventIntoFilter,
+  substituteEventIntoUpdate,
+} from "./event-values.ts";
 
 /** Sample event values of different types, because each operator accepts only some types. */
 const samples: readonly BsonValue[] = [1, "text", [1], new Map(), new BsonDate(0), true];
@@ -31,8 +35,15 @@ export function checkBindingUpdate({
     const values = (): BsonValue => sample;
     const variables = new Map<string, BsonValue>([["event", new Map()]]);
     try {
-      const compiled = compileFilter(filterForEvent(filter, values), { now: 0, variables });
-      compileUpdate(updateForEvent(update, values), { now: 0, variables, filter: compiled });
+      const compiled = compileFilter(substituteEventIntoFilter(filter, values), {
+        now: 0,
+        variables,
+      });
+      compileUpdate(substituteEventIntoUpdate(update, values), {
+        now: 0,
+        variables,
+        filter: compiled,
+      });
       return;
     } catch (error) {
       fault ??= error;
@@ -69,10 +80,10 @@ function checkNames(value: BsonValue, { place, isExpression }: ValueLocation): v
 function checkName(text: string, { place, isExpression }: ValueLocation): void {
   if (text !== "$$event" && !text.startsWith("$$event.")) return;
   const [, name, more] = text.split(".");
-  const hasFields = name === undefined ? undefined : eventFields.get(name);
+  const hasFields = name === undefined ? undefined : hasSubfieldsByEventField.get(name);
   if (name === undefined && isExpression) return;
   if (hasFields === undefined) {
-    const expected = `a field of $$event: ${describeValidNames(name ?? "", [...eventFields.keys()])}`;
+    const expected = `a field of $$event: ${describeValidNames(name ?? "", [...hasSubfieldsByEventField.keys()])}`;
     throw invalidFieldError(place, text, expected);
   }
   if (more === undefined || hasFields) return;

@@ -8,7 +8,7 @@ import {
 } from "../../../../test/support/documents-fixture.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { until, untilEqual } from "../../../../test/support/until.ts";
-import type { BindingRequest } from "./document-bindings.ts";
+import type { TopicToBucketBindingSpec } from "./document-bindings.ts";
 
 type Event = Readonly<Record<string, unknown>>;
 
@@ -16,7 +16,7 @@ async function fixture() {
   const { engine } = await memoryEngine();
   const session = engine.openSession();
   await engine.events.configureTopic("t", { maxAttempts: 2, retryBackoffMs: 1, partitions: 1 });
-  const bind = async (request: Omit<BindingRequest, "name" | "bucket">, name = "b") => {
+  const bind = async (request: Omit<TopicToBucketBindingSpec, "name" | "bucket">, name = "b") => {
     const info = engine.documentBindings.put(session.context, { name, bucket: "b", ...request });
     await session.settled();
     return info;
@@ -157,7 +157,7 @@ test("a pattern consumes all matching topics, including new ones", async () => {
 test("mistakes in a binding are reported when it is created", async () => {
   const { engine, bind } = await fixture();
   const update = documentOf({ $inc: { n: "$$event.payload.n" } });
-  const cases: readonly (readonly [Omit<BindingRequest, "name" | "bucket">, RegExp])[] = [
+  const cases: readonly (readonly [Omit<TopicToBucketBindingSpec, "name" | "bucket">, RegExp])[] = [
     [{}, /expected either a topic or a pattern/],
     [{ topic: "t", pattern: "t" }, /expected either a topic or a pattern/],
     [{ topic: "t", filter: new Map() }, /expected an update for the filter/],

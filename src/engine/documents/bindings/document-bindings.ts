@@ -24,22 +24,22 @@ import {
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { Users } from "../../auth/users.ts";
+import type { UserStore } from "../../auth/users.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
 import { documentBindingGroupName } from "../../events/bound-groups.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { Documents } from "../documents.ts";
+import type { DocumentService } from "../documents.ts";
 import { TopicToBucketWriter } from "./topic-to-bucket-writer.ts";
 import { checkBindingUpdate } from "./check-binding.ts";
-import { createEventWriter } from "./write-event.ts";
+import { createEventToBucketWriter } from "./write-event.ts";
 
 /** The maximum number of bindings in all namespaces. Every change rechecks all bindings. */
 const BINDINGS_MAX = 10_000;
 const NAME_BYTES_MAX = 200;
 
-export interface BindingRequest {
+export interface TopicToBucketBindingSpec {
   readonly name: string;
   /** The source topic. Exactly one of `topic` and the glob `pattern` must be set. */
   readonly topic?: string | undefined;
@@ -56,35 +56,38 @@ export interface BindingRequest {
   readonly user?: string | undefined;
 }
 
-export interface BindingInfo extends BindingRequest {
+export interface TopicToBucketBindingInfo extends TopicToBucketBindingSpec {
   /** Either "running", or "stopped: " followed by the reason. */
   readonly status: string;
 }
 
 /** The names of the topic and the bucket that a binding needs permissions for. */
-export interface BindingResources {
+export interface BindingTopicAndBucket {
   readonly topic: { readonly namespace: string; readonly name: string };
   readonly target: { readonly namespace: string; readonly bucket: string };
   /** Whether the binding updates existing documents instead of inserting payloads. */
   readonly isUpdate: boolean;
 }
 
-export interface DocumentBindingsDependencies {
+export interface BindingManagerDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly model: EventsModel;
-  readonly documents: Documents;
-  readonly users: Pick<Users, "onChange">;
+  readonly documents: DocumentService;
+  readonly users: Pick<UserStore, "onChange">;
   /** Returns why a binding may not run as this user, or undefined if it may. */
-  readonly refusal: (user: string | undefined, places: BindingResources) => string | undefined;
+  readonly refusal: (
+    user: string | undefined,
+    resources: BindingTopicAndBucket,
+  ) => string | undefined;
   readonly openSession: () => Session;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
   readonly warn: (message: string) => void;
 }
 
-export class DocumentBindings {
-  readonly #parts: DocumentBindingsDependencies;
+export class TopicToBucketBindingManager {
+  readonly #parts: BindingManagerDependencies;
   /** The running consumers, one for each pair of binding and topic. */
   readonly #runner = new BindingRunner<TopicToBucketWriter>();
   /** The stopped bindings that were already logged, with their reasons. */
@@ -93,7 +96,7 @@ export class DocumentBindings {
   #isReconcileScheduled = false;
   #unwatchPermissions: (() => void) | undefined;
 
-  constructor(parts: DocumentBindingsDependencies) {
+  constructor(parts: BindingManagerDependencies) {
     this.#parts = parts;
   }
 
@@ -115,13 +118,13 @@ export class DocumentBindings {
   }
 
   /** Lists the bindings in the caller's namespace. */
-  list(context: CallContext): readonly BindingInfo[] {
+  list(context: CallContext): readonly TopicToBucketBindingInfo[] {
     const { id } = context.namespace;
     return listBindings(context.view(), id).map((binding) => this.#infoOf(binding));
   }
 
   /** Adds a binding, or replaces the one with this name. */
-  put(context: CallContext, request: BindingRequest): BindingInfo {
+  put(context: CallContext, request: TopicToBucketBindingSpec): TopicToBucketBindingInfo {
     const { id: namespaceId } = context.namespace;
     const binding = context.write((tx) => {
       const target = request.namespace ?? context.namespaceName;
@@ -152,7 +155,7 @@ export class DocumentBindings {
     return findBinding(this.#parts.shard.tip, namespaceId, name) !== undefined;
   }
 
-  #infoOf(binding: Binding): BindingInfo {
+  #infoOf(binding: Binding): TopicToBucketBindingInfo {
     const { topic, isPattern, target, update, user, name } = binding;
     const refusal = this.#refusalOf(binding);
     return {
@@ -166,7 +169,7 @@ export class DocumentBindings {
     };
   }
 
-  #resourcesOf({ namespaceId, topic, target, update }: Binding): BindingResources | undefined {
+  #resourcesOf({ namespaceId, topic, target, update }: Binding): BindingTopicAndBucket | undefined {
     const { namespaceName } = this.#parts;
     const own = namespaceName(namespaceId);
     const other = namespaceName(target.namespaceId);
@@ -179,9 +182,9 @@ export class DocumentBindings {
   }
 
   #refusalOf(binding: Binding): string | undefined {
-    const places = this.#resourcesOf(binding);
-    if (places === undefined) return "its namespace was removed";
-    return this.#parts.refusal(binding.user, places);
+    const resources = this.#resourcesOf(binding);
+    if (resources === undefined) return "its namespace was removed";
+    return this.#parts.refusal(binding.user, resources);
   }
 
   readonly #reconcileSoon = (): void => {
@@ -232,7 +235,7 @@ export class DocumentBindings {
       topic,
       group: documentBindingGroupName(binding.name),
       session: openSession(),
-      write: createEventWriter({ documents, namespaceName }, binding),
+      write: createEventToBucketWriter({ documents, namespaceName }, binding),
       warn: (message) => warn(`Binding "${binding.name}": ${message}`),
       onEnded: () => this.#runner.running.delete(key),
     });
@@ -252,7 +255,11 @@ export class DocumentBindings {
 }
 
 /** Converts a request to a binding. Throws INVALID_ARGUMENT if the request is invalid. */
-function bindingOf(request: BindingRequest, namespaceId: number, targetId: number): Binding {
+function bindingOf(
+  request: TopicToBucketBindingSpec,
+  namespaceId: number,
+  targetId: number,
+): Binding {
   const { name, topic, pattern, bucket, filter, update, user } = request;
   const bytes = Buffer.byteLength(name);
   if (bytes === 0 || bytes > NAME_BYTES_MAX) {

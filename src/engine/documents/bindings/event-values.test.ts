@@ -4,11 +4,11 @@ import { documentOf, toPlain } from "../../../../test/support/documents-fixture.
 import { Binary } from "../../../bson/types.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import {
-  eventFields,
+  hasSubfieldsByEventField,
   buildEventVariable,
-  filterForEvent,
+  substituteEventIntoFilter,
   parsePayloadDocument,
-  updateForEvent,
+  substituteEventIntoUpdate,
   createEventValueLookup,
 } from "./event-values.ts";
 
@@ -22,7 +22,7 @@ const values = createEventValueLookup(
 );
 type Fields = Readonly<Record<string, unknown>>;
 
-test("filterForEvent() substitutes values, never operators", () => {
+test("substituteEventIntoFilter() substitutes values, never operators", () => {
   const cases: readonly (readonly [Fields, Fields])[] = [
     [
       { _id: "$$event.id", a: 1 },
@@ -39,19 +39,22 @@ test("filterForEvent() substitutes values, never operators", () => {
     [{ $expr: { $eq: ["$a", "$$event.id"] } }, { $expr: { $eq: ["$a", "$$event.id"] } }],
   ];
   for (const [filter, expected] of cases) {
-    assert.deepEqual(toPlain(filterForEvent(documentOf(filter), values)), expected);
+    assert.deepEqual(toPlain(substituteEventIntoFilter(documentOf(filter), values)), expected);
   }
   const missing = documentOf({ a: "$$event.payload.none" });
-  assert.throws(() => filterForEvent(missing, values), /Event has no \$\$event\.payload\.none/);
+  assert.throws(
+    () => substituteEventIntoFilter(missing, values),
+    /Event has no \$\$event\.payload\.none/,
+  );
 });
 
-test("updateForEvent() omits fields that the event lacks", () => {
+test("substituteEventIntoUpdate() omits fields that the event lacks", () => {
   const update = documentOf({ $set: { a: "$$event.payload.none", b: "$$event.meta.a", c: 1 } });
-  assert.deepEqual(toPlain(updateForEvent(update, values)), { $set: { b: "b", c: 1 } });
+  assert.deepEqual(toPlain(substituteEventIntoUpdate(update, values)), { $set: { b: "b", c: 1 } });
   const pipeline = [documentOf({ $set: { a: "$$event.id" } })];
-  assert.equal(updateForEvent(pipeline, values), pipeline);
+  assert.equal(substituteEventIntoUpdate(pipeline, values), pipeline);
   const sly = documentOf({ $push: { a: "$$event.payload.sly" } });
-  assert.throws(() => updateForEvent(sly, values), /names that start with "\$"$/);
+  assert.throws(() => substituteEventIntoUpdate(sly, values), /names that start with "\$"$/);
 });
 
 test("payloads are documents, other values, text or bytes", () => {
@@ -67,5 +70,8 @@ test("payloads are documents, other values, text or bytes", () => {
   );
   assert.throws(() => parsePayloadDocument(event(Uint8Array.of(255))), /it is not UTF-8/);
   assert.equal(buildEventVariable(event("1", { partition_key: "k" })).get("key"), "k");
-  assert.deepEqual([...buildEventVariable(event("1")).keys()], [...eventFields.keys()]);
+  assert.deepEqual(
+    [...buildEventVariable(event("1")).keys()],
+    [...hasSubfieldsByEventField.keys()],
+  );
 });

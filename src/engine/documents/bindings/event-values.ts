@@ -51,7 +51,7 @@ export function buildEventVariable(event: DecodedEvent): BsonDocument {
 }
 
 /** The fields of $$event, and whether they have fields of their own. */
-export const eventFields: ReadonlyMap<string, boolean> = new Map([
+export const hasSubfieldsByEventField: ReadonlyMap<string, boolean> = new Map([
   ["id", false],
   ["key", false],
   ["topic", false],
@@ -103,7 +103,10 @@ function unreadable(id: string, state: string): CronosError {
 }
 
 /** Substitutes an event's values into a filter. Throws INVALID_ARGUMENT if a value is missing. */
-export function filterForEvent(filter: BsonDocument, values: EventValueLookup): BsonDocument {
+export function substituteEventIntoFilter(
+  filter: BsonDocument,
+  values: EventValueLookup,
+): BsonDocument {
   return new Map(Array.from(filter, ([name, value]) => [name, condition(name, value, values)]));
 }
 
@@ -117,15 +120,17 @@ function condition(name: string, value: BsonValue, values: EventValueLookup): Bs
   }
   if (isArray(value)) {
     // The elements of $and, $or and $nor are filters. Elements of other arrays are literals.
-    const isOfFilters = /^\$(?:and|n?or)$/.test(name);
+    const isLogicalOperator = /^\$(?:and|n?or)$/.test(name);
     return value.map((each) => {
-      return isOfFilters && isDocument(each) ? filterForEvent(each, values) : literal(each, values);
+      return isLogicalOperator && isDocument(each)
+        ? substituteEventIntoFilter(each, values)
+        : literal(each, values);
     });
   }
   if (!isDocument(value)) return value;
   const [first = ""] = value.keys();
   const isCondition = first.startsWith("$") || name === "$elemMatch" || name === "$not";
-  return isCondition ? filterForEvent(value, values) : literal(value, values);
+  return isCondition ? substituteEventIntoFilter(value, values) : literal(value, values);
 }
 
 /** Substitutes an event's values into a literal of a filter. Throws if a value is missing. */
@@ -141,29 +146,31 @@ function literal(value: BsonValue, values: EventValueLookup): BsonValue {
  * Substitutes an event's values into an update. A pipeline is unchanged, because it reads the
  * variable $$event.
  */
-export function updateForEvent(
+export function substituteEventIntoUpdate(
   update: BsonDocument | BsonArray,
   values: EventValueLookup,
 ): BsonDocument | BsonArray {
-  return isDocument(update) ? filled(update, values) : update;
+  return isDocument(update) ? substituteInDocument(update, values) : update;
 }
 
-function filled(document: BsonDocument, values: EventValueLookup): BsonDocument {
+function substituteInDocument(document: BsonDocument, values: EventValueLookup): BsonDocument {
   const fields = new Map<string, BsonValue>();
   for (const [name, value] of document) {
-    const own = filledValue(value, values);
+    const own = substituteInValue(value, values);
     if (own !== undefined) fields.set(name, own);
   }
   return fields;
 }
 
-function filledValue(value: BsonValue, values: EventValueLookup): BsonValue | undefined {
+function substituteInValue(value: BsonValue, values: EventValueLookup): BsonValue | undefined {
   const path = pathIn(value);
   if (path !== undefined) return withoutOperators(values(path), path);
   if (isArray(value)) {
-    return value.map((each) => filledValue(each, values)).filter((each) => each !== undefined);
+    return value
+      .map((each) => substituteInValue(each, values))
+      .filter((each) => each !== undefined);
   }
-  return isDocument(value) ? filled(value, values) : value;
+  return isDocument(value) ? substituteInDocument(value, values) : value;
 }
 
 /**

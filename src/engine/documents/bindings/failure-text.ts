@@ -14,8 +14,8 @@ export function unwritableEventError(text: string): CronosError {
 export function redactedFailureText(error: CronosError): string {
   const { code, kind, details, message } = error;
   const mongoCode = mongoCodeOf(error);
-  const isOfServer = kind === "retry" || (code === "NOT_FOUND" && mongoCode === undefined);
-  if (isOfServer || details["isWithoutPayload"] === true) return message;
+  const isServerError = kind === "retry" || (code === "NOT_FOUND" && mongoCode === undefined);
+  if (isServerError || details["isWithoutPayload"] === true) return message;
   if (mongoCode === mongoCodes.DuplicateKey) {
     return `E11000 duplicate key error: index ${String(details["index"])} has the value already`;
   }

@@ -16,14 +16,14 @@ import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { ThrottledWarnings } from "../../common/throttled-warnings.ts";
-import { BindingMember } from "../../events/binding-runner.ts";
-import type { BindingMemberOptions } from "../../events/binding-runner.ts";
+import { WarningThrottle } from "../../common/throttled-warnings.ts";
+import { BindingGroupConsumer } from "../../events/binding-runner.ts";
+import type { BindingGroupConsumerOptions } from "../../events/binding-runner.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { Documents } from "../documents.ts";
+import type { DocumentService } from "../documents.ts";
 import { redactedFailureText } from "./failure-text.ts";
-import type { WriteEvent } from "./write-event.ts";
+import type { EventToBucketWriter } from "./write-event.ts";
 
 /** The maximum number of events that are delivered but not written yet. */
 const CREDITS = 1000;
@@ -45,14 +45,14 @@ const PAUSE_MS = 1000;
 const QUOTA_PAUSE_MS = 100;
 
 export interface TopicToBucketWriterOptions extends Omit<
-  BindingMemberOptions,
+  BindingGroupConsumerOptions,
   "credits" | "handlers"
 > {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly session: Session;
-  readonly write: WriteEvent;
-  readonly documents: Pick<Documents, "transactionsOf">;
+  readonly write: EventToBucketWriter;
+  readonly documents: Pick<DocumentService, "transactionsOf">;
   /** Called when the topic or the group has been deleted. */
   readonly onEnded: () => void;
 }
@@ -60,7 +60,7 @@ export interface TopicToBucketWriterOptions extends Omit<
 /** Runs one binding on one topic. */
 export class TopicToBucketWriter {
   readonly #options: TopicToBucketWriterOptions;
-  readonly #member: BindingMember;
+  readonly #member: BindingGroupConsumer;
   readonly #waiting = new Fifo<Delivery>();
   #running: Promise<void> | undefined;
   #isRunning = false;
@@ -74,12 +74,12 @@ export class TopicToBucketWriter {
    * transaction.
    */
   readonly #written = new Set<Delivery>();
-  readonly #warnings: ThrottledWarnings;
+  readonly #warnings: WarningThrottle;
 
   constructor(options: TopicToBucketWriterOptions) {
     this.#options = options;
-    this.#warnings = new ThrottledWarnings(options);
-    this.#member = new BindingMember({ ...options, credits: CREDITS, handlers: 1 }, this);
+    this.#warnings = new WarningThrottle(options);
+    this.#member = new BindingGroupConsumer({ ...options, credits: CREDITS, handlers: 1 }, this);
   }
 
   /**

@@ -5,12 +5,12 @@ import type { Binding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { MaybePromise } from "../documents-api.ts";
-import type { Documents } from "../documents.ts";
+import type { DocumentService } from "../documents.ts";
 import {
   buildEventVariable,
-  filterForEvent,
+  substituteEventIntoFilter,
   parsePayloadDocument,
-  updateForEvent,
+  substituteEventIntoUpdate,
   createEventValueLookup,
 } from "./event-values.ts";
 
@@ -18,7 +18,10 @@ import {
  * Writes an event in the session's current operation or transaction, and throws if the write fails.
  * In an operation, an update that scans for too long throws MaxTimeMSExpired.
  */
-export type WriteEvent = (context: CallContext, event: DecodedEvent) => MaybePromise<unknown>;
+export type EventToBucketWriter = (
+  context: CallContext,
+  event: DecodedEvent,
+) => MaybePromise<unknown>;
 
 /** The time limit in an atomic operation, which blocks all other requests. */
 const OPERATION_MS_MAX = 20;
@@ -26,15 +29,15 @@ const OPERATION_MS_MAX = 20;
 const TRANSACTION_MS_MAX = 10_000;
 
 export interface EventWriterDependencies {
-  readonly documents: Pick<Documents, "insert" | "update">;
+  readonly documents: Pick<DocumentService, "insert" | "update">;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
 }
 
-export function createEventWriter(
+export function createEventToBucketWriter(
   { documents, namespaceName }: EventWriterDependencies,
   { target, update: bound }: Binding,
-): WriteEvent {
+): EventToBucketWriter {
   const { bucket } = target;
   return (outer, event) => {
     const namespace = namespaceName(target.namespaceId);
@@ -50,8 +53,8 @@ export function createEventWriter(
     const values = createEventValueLookup(variable);
     return documents.update(context, {
       bucket,
-      filter: filterForEvent(bound.filter, values),
-      update: updateForEvent(bound.update, values),
+      filter: substituteEventIntoFilter(bound.filter, values),
+      update: substituteEventIntoUpdate(bound.update, values),
       isMulti: bound.isMulti,
       isUpsert: bound.isUpsert,
       let: new Map([["event", variable]]),

@@ -1,6 +1,6 @@
 /**
  * Implements the library's bucket objects. They convert plain values to and from BSON, and pass
- * each call to a local or remote `DocumentSource`.
+ * each call to a local or remote `BucketCallExecutor`.
  */
 import type {
   BucketApi,
@@ -12,14 +12,14 @@ import type {
 } from "./bucket-api.ts";
 import type {
   ChangeBatch,
-  TransactionDocumentSource,
-  DocumentSource,
+  SyncBucketCallExecutor,
+  BucketCallExecutor,
   BucketCursorCall,
 } from "./document-source.ts";
 import { bucketCallEncoders } from "./encoded-calls.ts";
 import type { EncodedCall } from "./encoded-calls.ts";
-import { readPlainObject } from "./read-plain.ts";
-import { encodeArguments } from "./write-plain.ts";
+import { decodeBsonToPlainObject } from "./read-plain.ts";
+import { encodeArgumentsAsBson } from "./write-plain.ts";
 
 type Encode = () => EncodedCall<unknown>;
 
@@ -45,7 +45,7 @@ class BucketCalls {
 }
 
 export function createBucketApi<T extends object>(
-  source: DocumentSource,
+  source: BucketCallExecutor,
   bucket: string,
 ): BucketApi<T> {
   const calls = new BucketCalls(async (encode) => {
@@ -64,8 +64,8 @@ export function createBucketApi<T extends object>(
   return Object.assign(calls, others) as unknown as BucketApi<T>;
 }
 
-export function createBucketScope<T extends object>(
-  source: TransactionDocumentSource,
+export function createTransactionBucketApi<T extends object>(
+  source: SyncBucketCallExecutor,
   bucket: string,
 ): BucketScope<T> {
   const calls = new BucketCalls((encode) => {
@@ -84,21 +84,25 @@ export function createBucketScope<T extends object>(
 }
 
 function findCall(bucket: string, args: object): BucketCursorCall {
-  return { bucket, operation: "find", args: encodeArguments("bucket.find()", args) };
+  return { bucket, operation: "find", args: encodeArgumentsAsBson("bucket.find()", args) };
 }
 
 function aggregateCall(bucket: string, args: object): BucketCursorCall {
-  return { bucket, operation: "aggregate", args: encodeArguments("bucket.aggregate()", args) };
+  return {
+    bucket,
+    operation: "aggregate",
+    args: encodeArgumentsAsBson("bucket.aggregate()", args),
+  };
 }
 
 /**
  * Returns an asynchronous cursor over the call's results. The `Row` type is not checked at run
  * time.
  */
-function asyncCursor<Row>(source: DocumentSource, call: BucketCursorCall): Found<Row> {
+function asyncCursor<Row>(source: BucketCallExecutor, call: BucketCursorCall): Found<Row> {
   async function* read(): AsyncGenerator<Row, undefined> {
     for await (const { documents, isLast } of source.read(call)) {
-      for (const document of documents) yield readPlainObject(document) as Row;
+      for (const document of documents) yield decodeBsonToPlainObject(document) as Row;
       if (isLast) break;
     }
   }
@@ -112,12 +116,12 @@ function asyncCursor<Row>(source: DocumentSource, call: BucketCursorCall): Found
 }
 
 function syncCursor<Row>(
-  source: TransactionDocumentSource,
+  source: SyncBucketCallExecutor,
   call: BucketCursorCall,
 ): FoundInTransaction<Row> {
   function* read(): Generator<Row, undefined> {
     for (const { documents, isLast } of source.read(call)) {
-      for (const document of documents) yield readPlainObject(document) as Row;
+      for (const document of documents) yield decodeBsonToPlainObject(document) as Row;
       if (isLast) break;
     }
   }
@@ -138,7 +142,8 @@ function changesOf<T extends object>(batches: AsyncIterator<ChangeBatch, undefin
     for (let next = first; ; next = batches.next()) {
       const { done, value } = await next;
       if (done === true) return undefined;
-      for (const change of value.changes) yield readPlainObject(change) as unknown as Change<T>;
+      for (const change of value.changes)
+        yield decodeBsonToPlainObject(change) as unknown as Change<T>;
     }
   }
   const rows = read();

@@ -3,16 +3,16 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { Documents } from "../documents.ts";
+import type { DocumentService } from "../documents.ts";
 import type { BucketApi, BucketScope } from "./bucket-api.ts";
-import { createBucketApi, createBucketScope } from "./bucket.ts";
-import type { DocumentSource } from "./document-source.ts";
+import { createBucketApi, createTransactionBucketApi } from "./bucket.ts";
+import type { BucketCallExecutor } from "./document-source.ts";
 import { BucketCallGuard } from "./bucket-call-guard.ts";
-import { DocumentsInTransaction, LocalDocuments } from "./local-documents.ts";
-import type { LocalDocumentsDependencies } from "./local-documents.ts";
+import { TransactionBucketCallExecutor, LocalBucketCallExecutor } from "./local-documents.ts";
+import type { LocalBucketCallDependencies } from "./local-documents.ts";
 
-export interface BucketsLibraryDependencies extends Pick<LocalDocumentsDependencies, "writes"> {
-  readonly documents: Documents;
+export interface BucketApiFactoryDependencies extends Pick<LocalBucketCallDependencies, "writes"> {
+  readonly documents: DocumentService;
   readonly openSession: () => Session;
   /** Throws if called from a transaction's function, which must not use the database directly. */
   readonly checkOutside: () => void;
@@ -21,15 +21,15 @@ export interface BucketsLibraryDependencies extends Pick<LocalDocumentsDependenc
 /** The maximum number of namespaces whose sessions are cached. */
 const SESSIONS_MAX = 1_000;
 
-export class BucketsLibrary {
-  readonly #parts: BucketsLibraryDependencies;
+export class BucketApiFactory {
+  readonly #parts: BucketApiFactoryDependencies;
   /** One session for each namespace, so that a program reads its own writes. */
   readonly #contexts = new Map<string, CallContext>();
-  readonly #use: BucketCallGuard;
+  readonly #guard: BucketCallGuard;
 
-  constructor(parts: BucketsLibraryDependencies) {
+  constructor(parts: BucketApiFactoryDependencies) {
     this.#parts = parts;
-    this.#use = new BucketCallGuard(parts.checkOutside);
+    this.#guard = new BucketCallGuard(parts.checkOutside);
   }
 
   bucket<T extends object>(namespace: string, name: string): BucketApi<T> {
@@ -42,7 +42,7 @@ export class BucketsLibrary {
   }
 
   /** Returns a document source for one client, which sees durable data and its own writes. */
-  sourceIn(namespace: string): DocumentSource {
+  sourceIn(namespace: string): BucketCallExecutor {
     return this.#sourceOf(this.#contextIn(namespace));
   }
 
@@ -55,19 +55,22 @@ export class BucketsLibrary {
   ): BucketScope<T> {
     const context = this.#contextIn(namespace);
     context.within(tx, () => void context.namespace);
-    return createBucketScope<T>(new DocumentsInTransaction({ ...this.#parts, context }, tx), name);
+    return createTransactionBucketApi<T>(
+      new TransactionBucketCallExecutor({ ...this.#parts, context }, tx),
+      name,
+    );
   }
 
   close(): void {
-    this.#use.close();
+    this.#guard.close();
   }
 
   #contextIn(namespace: string): CallContext {
     return this.#parts.openSession().context.inNamespace(namespace);
   }
 
-  #sourceOf(context: CallContext): DocumentSource {
+  #sourceOf(context: CallContext): BucketCallExecutor {
     const { documents, writes } = this.#parts;
-    return new LocalDocuments({ documents, writes, context, use: this.#use });
+    return new LocalBucketCallExecutor({ documents, writes, context, use: this.#guard });
   }
 }

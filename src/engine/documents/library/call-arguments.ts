@@ -14,10 +14,10 @@ export class BucketCallArguments {
   readonly #pathPrefix: string;
   #options: BucketCallArguments | undefined;
 
-  private constructor(operation: string, fields: BsonDocument, place = "") {
+  private constructor(operation: string, fields: BsonDocument, fieldPath = "") {
     this.#operation = operation;
     this.#fields = fields;
-    this.#pathPrefix = place;
+    this.#pathPrefix = fieldPath;
   }
 
   static read(operation: string, args: Buffer): BucketCallArguments {
@@ -89,8 +89,8 @@ export class BucketCallArguments {
 
   #refusal(name: string, value: BsonValue | undefined, expected: string): Error {
     const shown = value === undefined ? undefined : showValue(value);
-    const place = `bucket.${this.#operation}() ${this.#pathPrefix}${name}`;
-    return invalidArgumentError(place, shown, expected);
+    const fieldPath = `bucket.${this.#operation}() ${this.#pathPrefix}${name}`;
+    return invalidArgumentError(fieldPath, shown, expected);
   }
 }
 

@@ -56,7 +56,7 @@ export interface ChangeBatch {
   readonly changes: readonly Buffer[];
 }
 
-export interface DocumentSource {
+export interface BucketCallExecutor {
   /**
    * Resolves when everything that the call read and wrote is durable. The result is undefined if
    * the reply has no document.
@@ -70,8 +70,8 @@ export interface DocumentSource {
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined>;
 }
 
-/** The synchronous counterpart of `DocumentSource`, used in a running transaction. */
-export interface TransactionDocumentSource {
+/** The synchronous counterpart of `BucketCallExecutor`, used in a running transaction. */
+export interface SyncBucketCallExecutor {
   call(call: BucketCall<BucketCallName>): Buffer | undefined;
   read(call: BucketCursorCall): Generator<DocumentBatch, undefined>;
 }

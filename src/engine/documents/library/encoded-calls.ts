@@ -3,8 +3,8 @@ import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import type { BucketScope } from "./bucket-api.ts";
 import type { AnyDocument } from "./document-types.ts";
 import type { BucketCallAlias, BucketCallName } from "./document-source.ts";
-import { readPlainObject } from "./read-plain.ts";
-import { encodeArguments } from "./write-plain.ts";
+import { decodeBsonToPlainObject } from "./read-plain.ts";
+import { encodeArgumentsAsBson } from "./write-plain.ts";
 
 export interface EncodedCall<Answer> {
   readonly operation: BucketCallName;
@@ -67,19 +67,19 @@ function encoded<Answer>(
   args: object,
   read: (answer: AnyDocument) => Answer,
 ): EncodedCall<Answer> {
-  const bytes = encodeArguments(`bucket.${operation}()`, args);
+  const bytes = encodeArgumentsAsBson(`bucket.${operation}()`, args);
   const readAnswer = (given: Buffer | undefined): Answer => {
-    return read(given === undefined ? {} : readPlainObject(given));
+    return read(given === undefined ? {} : decodeBsonToPlainObject(given));
   };
   return { operation, args: bytes, read: readAnswer };
 }
 
 /** Encodes a call whose reply is one document or nothing. */
 function encodedFind<Row>(operation: BucketCallName, args: object): EncodedCall<Row | undefined> {
-  const bytes = encodeArguments(`bucket.${operation}()`, args);
+  const bytes = encodeArgumentsAsBson(`bucket.${operation}()`, args);
   const read = (given: Buffer | undefined): Row | undefined => {
     // The caller's `Row` type is not checked at run time.
-    return given === undefined ? undefined : (readPlainObject(given) as Row);
+    return given === undefined ? undefined : (decodeBsonToPlainObject(given) as Row);
   };
   return { operation, args: bytes, read };
 }
@@ -102,9 +102,9 @@ function checkOperators(call: string, update: object): void {
   const wrong = names.find((name) => !name.startsWith("$"));
   if (names.length > 0 && wrong === undefined) return;
   const expected = 'operators, such as { $set: { name: "new" } }, or a pipeline';
-  const place = `bucket.${call}() update`;
-  if (wrong === undefined) throw invalidArgumentError(place, update, expected);
-  throw invalidArgumentError(`${place}.${wrong}`, Reflect.get(update, wrong), expected);
+  const argumentLabel = `bucket.${call}() update`;
+  if (wrong === undefined) throw invalidArgumentError(argumentLabel, update, expected);
+  throw invalidArgumentError(`${argumentLabel}.${wrong}`, Reflect.get(update, wrong), expected);
 }
 
 function checkReplacement(call: string, document: object): void {

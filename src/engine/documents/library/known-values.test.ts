@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { BSON } from "mongodb";
-import { readPlainObject } from "./read-plain.ts";
+import { decodeBsonToPlainObject } from "./read-plain.ts";
 import { Decimal128, ObjectId } from "./values.ts";
-import { encodeArguments } from "./write-plain.ts";
+import { encodeArgumentsAsBson } from "./write-plain.ts";
 
 const hex = "0123456789abcdef01234567";
 
@@ -25,13 +25,13 @@ test("values of the bson package's classes are encoded to the same bytes", () =>
     code: new BSON.Code("f()"),
     ref: new BSON.DBRef("orders", new BSON.ObjectId(hex), "shop"),
   };
-  const bytes = encodeArguments("f()", document);
+  const bytes = encodeArgumentsAsBson("f()", document);
   assert.deepEqual(bytes, Buffer.from(BSON.serialize(document)));
   // A document that was read can be written back, and only the types of numbers may change.
-  const plain = readPlainObject(bytes);
+  const plain = decodeBsonToPlainObject(bytes);
   assert.deepEqual([plain["double"], plain["int32"], plain["long"]], [5, 5, -5]);
   const again = { ...plain, double: document.double, int32: document.int32, long: document.long };
-  assert.deepEqual(encodeArguments("f()", again), bytes);
+  assert.deepEqual(encodeArgumentsAsBson("f()", again), bytes);
 });
 
 test("ObjectId compares by its digits, and rejects invalid input", () => {

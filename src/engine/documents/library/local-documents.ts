@@ -1,5 +1,5 @@
 /**
- * Implements `DocumentSource` on this process's engine, for the embedded library and for remote
+ * Implements `BucketCallExecutor` on this process's engine, for the embedded library and for remote
  * clients.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -10,13 +10,13 @@ import type {
   BucketCallName,
   ChangeBatch,
   DocumentBatch,
-  TransactionDocumentSource,
-  DocumentSource,
+  SyncBucketCallExecutor,
+  BucketCallExecutor,
   BucketCursorCall,
 } from "./document-source.ts";
 import type { BucketCallGuard } from "./bucket-call-guard.ts";
 import { encodeChange, openCursor, runBucketCall } from "./run-call.ts";
-import type { BucketCallTarget } from "./run-call.ts";
+import type { BucketCallContext } from "./run-call.ts";
 
 /** The limits on the size of one batch. */
 const BATCH_DOCUMENTS = 1_000;
@@ -25,16 +25,16 @@ const BATCH_CHANGES = 100;
 /** The timeout of one poll for changes, after which the poll is repeated. */
 const WAIT_MS = 60_000;
 
-export interface LocalDocumentsDependencies extends BucketCallTarget {
+export interface LocalBucketCallDependencies extends BucketCallContext {
   readonly use: BucketCallGuard;
   /** Returns true if the call writes, and so is subject to the log's backpressure. */
   readonly writes: (call: BucketCall<BucketCallName> | BucketCursorCall) => boolean;
 }
 
-export class LocalDocuments implements DocumentSource {
-  readonly #parts: LocalDocumentsDependencies;
+export class LocalBucketCallExecutor implements BucketCallExecutor {
+  readonly #parts: LocalBucketCallDependencies;
 
-  constructor(parts: LocalDocumentsDependencies) {
+  constructor(parts: LocalBucketCallDependencies) {
     this.#parts = parts;
   }
 
@@ -42,8 +42,8 @@ export class LocalDocuments implements DocumentSource {
     const { context, use } = this.#parts;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
-    const room = this.#parts.writes(call) ? context.room() : undefined;
-    if (room !== undefined) await room;
+    const backpressure = this.#parts.writes(call) ? context.room() : undefined;
+    if (backpressure !== undefined) await backpressure;
     checkNamespace(this.#parts);
     try {
       const answer = await runBucketCall(this.#parts, call);
@@ -83,11 +83,11 @@ export class LocalDocuments implements DocumentSource {
 }
 
 class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
-  readonly #parts: LocalDocumentsDependencies;
+  readonly #parts: LocalBucketCallDependencies;
   readonly #request: WatchRequest;
   #feed: ChangeFeed | undefined;
 
-  constructor(parts: LocalDocumentsDependencies, request: WatchRequest) {
+  constructor(parts: LocalBucketCallDependencies, request: WatchRequest) {
     this.#parts = parts;
     this.#request = request;
   }
@@ -144,11 +144,11 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
 }
 
 /** Runs bucket calls synchronously in a running transaction. */
-export class DocumentsInTransaction implements TransactionDocumentSource {
-  readonly #target: BucketCallTarget;
+export class TransactionBucketCallExecutor implements SyncBucketCallExecutor {
+  readonly #target: BucketCallContext;
   readonly #tx: Transaction;
 
-  constructor(target: BucketCallTarget, tx: Transaction) {
+  constructor(target: BucketCallContext, tx: Transaction) {
     this.#target = target;
     this.#tx = tx;
   }
@@ -179,6 +179,6 @@ export class DocumentsInTransaction implements TransactionDocumentSource {
  * Throws NOT_FOUND if the call's namespace does not exist. Without this check, a write would create
  * it.
  */
-function checkNamespace({ context }: BucketCallTarget): void {
+function checkNamespace({ context }: BucketCallContext): void {
   void context.namespace;
 }

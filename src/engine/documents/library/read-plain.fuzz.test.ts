@@ -4,16 +4,16 @@ import * as fc from "fast-check";
 import { bsonDocuments } from "../../../../test/support/bson-values.ts";
 import { validateBsonDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { readPlainObject } from "./read-plain.ts";
-import { encodeArguments } from "./write-plain.ts";
+import { decodeBsonToPlainObject } from "./read-plain.ts";
+import { encodeArgumentsAsBson } from "./write-plain.ts";
 
-test("the result of readPlainObject() can always be encoded again", () => {
+test("the result of decodeBsonToPlainObject() can always be encoded again", () => {
   fc.assert(
     fc.property(bsonDocuments(3), (document) => {
-      const plain = readPlainObject(encodeDocument(document));
-      const again = encodeArguments("f()", plain);
+      const plain = decodeBsonToPlainObject(encodeDocument(document));
+      const again = encodeArgumentsAsBson("f()", plain);
       assert.equal(validateBsonDocument(again), again.length);
-      assert.deepEqual(readPlainObject(again), plain);
+      assert.deepEqual(decodeBsonToPlainObject(again), plain);
     }),
   );
 });
@@ -41,10 +41,10 @@ const { value: values } = fc.letrec<{ readonly value: unknown }>((tie) => ({
   ),
 }));
 
-test("readPlainObject() gives the same values that were written", () => {
+test("decodeBsonToPlainObject() gives the same values that were written", () => {
   fc.assert(
     fc.property(values, (value) => {
-      assert.deepEqual(readPlainObject(encodeArguments("f()", { value })), { value });
+      assert.deepEqual(decodeBsonToPlainObject(encodeArgumentsAsBson("f()", { value })), { value });
     }),
     { numRuns: 500 },
   );

@@ -17,7 +17,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { Decimal128, ObjectId } from "./values.ts";
 
 /** Decodes the document at offset `at`, which must be valid BSON. */
-export function readPlainObject(bytes: Buffer, at = 0): Record<string, unknown> {
+export function decodeBsonToPlainObject(bytes: Buffer, at = 0): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   const elements = new ElementCursor(bytes, at);
   while (elements.next()) {
@@ -44,10 +44,10 @@ function nameOf(elements: ElementCursor): string {
   if (length === 0 || length > NAME_BYTES_KEPT) return elements.name;
   let sum = length;
   for (let at = nameAt; at < nameEnd; at++) sum = (sum * 31 + (bytes[at] as number)) | 0;
-  const place = sum & (NAMES_KEPT - 1);
-  const known = names[place] as string;
+  const cacheSlot = sum & (NAMES_KEPT - 1);
+  const known = names[cacheSlot] as string;
   if (equalsAscii(known, { bytes, at: nameAt, length })) return known;
-  return (names[place] = elements.name);
+  return (names[cacheSlot] = elements.name);
 }
 
 /** Returns true if the text is ASCII and equals these bytes. */
@@ -86,7 +86,7 @@ function plainValue(raw: RawValue): unknown {
     case bsonTypes.double:
       return bytes.readDoubleLE(at);
     case bsonTypes.document:
-      return readPlainObject(bytes, at);
+      return decodeBsonToPlainObject(bytes, at);
     case bsonTypes.array:
       return plainArray(bytes, at);
     case bsonTypes.date:

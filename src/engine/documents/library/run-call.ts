@@ -10,7 +10,7 @@ import { encodeDocument, buildBsonDocument } from "../../../bson/write.ts";
 import { defaultIndexName } from "../../../models/documents/define-index.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type {
-  BucketRequest,
+  BaseBucketRequest,
   DocumentChange,
   DocumentCursor,
   FindRequest,
@@ -18,19 +18,19 @@ import type {
   MaybePromise,
   UpdateResult,
 } from "../documents-api.ts";
-import type { Documents } from "../documents.ts";
+import type { DocumentService } from "../documents.ts";
 import { andThen } from "../maybe-promise.ts";
 import { BucketCallArguments } from "./call-arguments.ts";
 import type { BucketCall, BucketCallName, BucketCursorCall } from "./document-source.ts";
 import { runSearchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 
 /** The document service and the session context in which a call runs. */
-export interface BucketCallTarget {
-  readonly documents: Documents;
+export interface BucketCallContext {
+  readonly documents: DocumentService;
   readonly context: CallContext;
 }
 
-interface RunningCall extends BucketCallTarget {
+interface RunningCall extends BucketCallContext {
   readonly bucket: string;
   readonly args: BucketCallArguments;
   /** The encoded arguments. */
@@ -43,7 +43,7 @@ const nothing: BsonDocument = new Map();
 
 /** Runs a call. The caller must wait for context.settled() before it passes on the reply. */
 export function runBucketCall(
-  target: BucketCallTarget,
+  target: BucketCallContext,
   call: BucketCall<BucketCallName>,
 ): MaybePromise<Buffer | undefined> {
   const { bucket, operation, args: bytes } = call;
@@ -145,7 +145,7 @@ function notDocuments(): CronosError {
 
 type CallInput = Pick<RunningCall, "bucket" | "args">;
 
-function bucketRequest({ bucket, args }: CallInput): BucketRequest {
+function bucketRequest({ bucket, args }: CallInput): BaseBucketRequest {
   const { options } = args;
   return {
     bucket,
@@ -265,7 +265,7 @@ function indexDocument(index: IndexInfo): BsonDocument {
 
 /** Opens the cursor of a find or aggregate call. */
 export function openCursor(
-  target: BucketCallTarget,
+  target: BucketCallContext,
   call: BucketCursorCall,
 ): MaybePromise<DocumentCursor> {
   const { documents, context } = target;

@@ -7,17 +7,17 @@ import { vectorIndexType } from "../../../models/documents/vector/vector-index.t
 import { VECTOR_RESULTS_MAX } from "../../../mql/pipeline/stages/vector-search.ts";
 import { vectorOfValue } from "../../../mql/vector-value.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
-import type { BucketRequest, MaybePromise } from "../documents-api.ts";
-import type { Documents } from "../documents.ts";
+import type { BaseBucketRequest, MaybePromise } from "../documents-api.ts";
+import type { DocumentService } from "../documents.ts";
 import { andThen } from "../maybe-promise.ts";
 import type { BucketCallArguments } from "./call-arguments.ts";
 
 const LIMIT = 10;
 
 export function runSearchVectorsCall(
-  { documents, context }: { readonly documents: Documents; readonly context: CallContext },
+  { documents, context }: { readonly documents: DocumentService; readonly context: CallContext },
   args: BucketCallArguments,
-  request: BucketRequest,
+  request: BaseBucketRequest,
 ): MaybePromise<Buffer> {
   const { options } = args;
   const given = args.array("vector");

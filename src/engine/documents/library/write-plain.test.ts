@@ -4,7 +4,7 @@ import { Binary, BsonDate, BsonRegex } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { Decimal128, ObjectId } from "./values.ts";
-import { encodeArguments } from "./write-plain.ts";
+import { encodeArgumentsAsBson } from "./write-plain.ts";
 
 const id = new ObjectId("0123456789abcdef01234567");
 const bytes = Buffer.from([1, 2]);
@@ -20,7 +20,7 @@ class Order {
   }
 }
 
-test("encodeArguments() chooses a BSON type for each value", () => {
+test("encodeArgumentsAsBson() chooses a BSON type for each value", () => {
   const cases: readonly (readonly [value: unknown, expected: BsonValue])[] = [
     [5, 5],
     [-0, -0],
@@ -52,15 +52,15 @@ test("encodeArguments() chooses a BSON type for each value", () => {
   ];
   for (const [value, expected] of cases) {
     const wanted = encodeDocument(mapOf(["value", expected]));
-    assert.deepEqual(encodeArguments("f()", { value }), wanted, String(expected));
+    assert.deepEqual(encodeArgumentsAsBson("f()", { value }), wanted, String(expected));
   }
 });
 
-test("encodeArguments() omits undefined fields, and rejects them in conditions", () => {
+test("encodeArgumentsAsBson() omits undefined fields, and rejects them in conditions", () => {
   const fields = { a: undefined };
   const left = { document: fields, update: { $set: fields }, options: undefined };
   const wanted = mapOf(["document", mapOf()], ["update", mapOf(["$set", mapOf()])]);
-  assert.deepEqual(encodeArguments("f()", left), encodeDocument(wanted));
+  assert.deepEqual(encodeArgumentsAsBson("f()", left), encodeDocument(wanted));
   const cases: readonly (readonly [args: object, place: string])[] = [
     [{ filter: fields }, "filter.a"],
     [{ filter: { $or: [{ b: 1 }, fields] } }, "filter.$or[1].a"],
@@ -73,26 +73,26 @@ test("encodeArguments() omits undefined fields, and rejects them in conditions",
     const isRight = ({ message }: Error): boolean => {
       return message.startsWith(`Invalid f() ${place} undefined: expected a value`);
     };
-    assert.throws(() => encodeArguments("f()", args), isRight, place);
+    assert.throws(() => encodeArgumentsAsBson("f()", args), isRight, place);
   }
   // The failed calls have left no state in the shared writer.
-  assert.deepEqual(encodeArguments("f()", { a: 1 }), encodeDocument(mapOf(["a", 1])));
+  assert.deepEqual(encodeArgumentsAsBson("f()", { a: 1 }), encodeDocument(mapOf(["a", 1])));
 });
 
-test("encodeArguments() is reentrant from the getters of a document", () => {
+test("encodeArgumentsAsBson() is reentrant from the getters of a document", () => {
   const document = {
     a: 1,
     get b(): number {
-      return encodeArguments("g()", { c: "x".repeat(1_000) }).length;
+      return encodeArgumentsAsBson("g()", { c: "x".repeat(1_000) }).length;
     },
   };
-  const length = encodeArguments("g()", { c: "x".repeat(1_000) }).length;
+  const length = encodeArgumentsAsBson("g()", { c: "x".repeat(1_000) }).length;
   const wanted = encodeDocument(mapOf(["a", 1], ["b", length]));
-  assert.deepEqual(encodeArguments("f()", document), wanted);
+  assert.deepEqual(encodeArgumentsAsBson("f()", document), wanted);
 });
 
-test("encodeArguments() rejects values that are nested too deeply", () => {
+test("encodeArgumentsAsBson() rejects values that are nested too deeply", () => {
   let deep: object = {};
   for (let level = 0; level < 250; level++) deep = { deep };
-  assert.throws(() => encodeArguments("f()", { deep }), /expected at most 200 levels$/);
+  assert.throws(() => encodeArgumentsAsBson("f()", { deep }), /expected at most 200 levels$/);
 });

@@ -2,7 +2,7 @@
  * Encodes plain JavaScript values directly into a BSON request. The request is one document, with a
  * field for each argument of the call:
  *
- *   encodeArguments("bucket.find()", { filter: { total: { $gt: 10 } }, limit: 5 })
+ *   encodeArgumentsAsBson("bucket.find()", { filter: { total: { $gt: 10 } }, limit: 5 })
  *
  * Undefined fields are omitted from documents and updates. In a condition they are an error,
  * because omitting them would match more documents than intended, possibly all.
@@ -27,16 +27,16 @@ const conditions: ReadonlySet<string> = new Set([
  * The reusable writer. It is undefined while in use, because a document's getter may call the
  * database again.
  */
-let free: ArgumentsWriter | undefined;
+let idleWriter: ArgumentsWriter | undefined;
 
 /** Encodes the arguments as BSON. `call` is the name of the call in error messages. */
-export function encodeArguments(call: string, args: object): Buffer {
-  const writer = free ?? new ArgumentsWriter();
-  free = undefined;
+export function encodeArgumentsAsBson(call: string, args: object): Buffer {
+  const writer = idleWriter ?? new ArgumentsWriter();
+  idleWriter = undefined;
   try {
     return writer.write(call, args);
   } finally {
-    free = writer;
+    idleWriter = writer;
   }
 }
 
@@ -180,11 +180,15 @@ class ArgumentsWriter {
    * Returns an error that names the object's class, because its JSON form would be uninformative.
    */
   #badObject(name: string | undefined, value: object): CronosError {
-    const place = this.#pathOf(name);
+    const fieldPath = this.#pathOf(name);
     const kind = builtInTagOf(value) === "Date" ? "an invalid Date" : `a ${builtInTagOf(value)}`;
-    return new CronosError("INVALID_ARGUMENT", `Invalid ${place} (${kind}): expected ${storable}`, {
-      details: { field: place, value, expected: storable },
-    });
+    return new CronosError(
+      "INVALID_ARGUMENT",
+      `Invalid ${fieldPath} (${kind}): expected ${storable}`,
+      {
+        details: { field: fieldPath, value, expected: storable },
+      },
+    );
   }
 
   #pathOf(name: string | undefined): string {

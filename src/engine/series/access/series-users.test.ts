@@ -4,14 +4,14 @@ import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { SeriesUsers } from "./series-users.ts";
-import { Users } from "../../auth/users.ts";
+import { UserStore } from "../../auth/users.ts";
 
 async function setUp() {
   const { shard } = await openTestShard();
   const catalog = new Catalog(shard.tip);
   await shard.execute((tx) => catalog.createDatabase(tx, "b"));
   await shard.execute((tx) => catalog.createDatabase(tx, "a"));
-  const users = new Users(shard, new SeededRandom(1));
+  const users = new UserStore(shard, new SeededRandom(1));
   return { shard, catalog, users, series: new SeriesUsers(users, catalog) };
 }
 
@@ -30,7 +30,7 @@ test("SeriesUsers: creating a user again succeeds only with the same properties"
   await series.setPassword("änn", "neu");
   assert.equal(users.authenticate(binary("änn"), binary("ü")), undefined);
   assert.equal(users.authenticate(binary("änn"), "neu")?.access.isUnrestricted, false);
-  const again = new SeriesUsers(new Users(shard, new SeededRandom(1)), {
+  const again = new SeriesUsers(new UserStore(shard, new SeededRandom(1)), {
     databases: [],
     requireDatabase: () => assert.fail(),
   });

@@ -15,12 +15,12 @@
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { StoredUserState, SeriesPrivilege, SeriesPermissions } from "../../auth/access.ts";
-import { newUserState, ruleSetsOf } from "../../auth/access.ts";
+import { initialUserState, ruleSetsOf } from "../../auth/access.ts";
 import { toBinaryString, fromBinaryString } from "../../auth/binary.ts";
 import { toSuppliedPassword } from "../../auth/rules.ts";
 import type { SuppliedPassword } from "../../auth/rules.ts";
-import { defaultUser } from "../../auth/users.ts";
-import type { Users } from "../../auth/users.ts";
+import { defaultUserName } from "../../auth/users.ts";
+import type { UserStore } from "../../auth/users.ts";
 
 const noPermissions: SeriesPermissions = Object.freeze({ isAdmin: false, databases: {} });
 
@@ -31,10 +31,10 @@ export interface DatabaseGrant {
 }
 
 export class SeriesUsers {
-  readonly #users: Users;
+  readonly #users: UserStore;
   readonly #catalog: Pick<Catalog, "requireDatabase" | "databases">;
 
-  constructor(users: Users, catalog: Pick<Catalog, "requireDatabase" | "databases">) {
+  constructor(users: UserStore, catalog: Pick<Catalog, "requireDatabase" | "databases">) {
     this.#users = users;
     this.#catalog = catalog;
   }
@@ -78,7 +78,7 @@ export class SeriesUsers {
       if (name === "") throw seriesError("INVALID_ARGUMENT", "username required");
       if (before === undefined) {
         return {
-          ...newUserState,
+          ...initialUserState,
           isOn: true,
           passwords: [hash],
           series: { ...noPermissions, isAdmin },
@@ -94,7 +94,7 @@ export class SeriesUsers {
     const state = this.#users.find(toBinaryString(name))?.access.state;
     if (state === undefined) throw userNotFound();
     // The default user is left to delete(), which rejects it with a more specific error.
-    if (name !== defaultUser && hasOtherRules(state)) {
+    if (name !== defaultUserName && hasOtherRules(state)) {
       throw otherRules(`remove it with ACL DELUSER ${name}`);
     }
     const count = await this.#users.delete([toBinaryString(name)]);

@@ -1,7 +1,7 @@
 /** Declares the calls between shards that concern points, and maps series to shards. */
 import { HASH_SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
-import type { Links, LinkService } from "../../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/links.ts";
 import type { SlotMap, StoredSlotMap } from "../../../cluster/slot-map.ts";
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -42,8 +42,8 @@ export interface PointShardCalls {
 }
 
 export interface PointShardLinks {
-  readonly links: Links;
-  readonly service: LinkService<PointShardCalls>;
+  readonly links: ShardLinkManager;
+  readonly service: ShardRpcClient<PointShardCalls>;
 }
 
 const SLOT_BITS = Math.log2(HASH_SLOT_COUNT);

@@ -1,6 +1,6 @@
 /** Opens a snapshot of each shard's points, for a statement that runs on the meta shard. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
-import type { LinkService } from "../../../cluster/links.ts";
+import type { ShardRpcClient } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { PointViewReply, ShardPointViews } from "./point-views.ts";
 import { shardToReadSeries } from "./point-calls.ts";
@@ -15,7 +15,7 @@ interface WantedViews {
 }
 
 export async function openShardPointViews(
-  service: LinkService<PointShardCalls>,
+  service: ShardRpcClient<PointShardCalls>,
   { map, view, signal }: WantedViews,
 ): Promise<ShardPointViews> {
   signal.throwIfAborted();

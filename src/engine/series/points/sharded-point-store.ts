@@ -8,7 +8,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { awaitAllWrites } from "../../../base/outcome.ts";
 import { shardDownError } from "../../../cluster/links.ts";
-import type { LinkService } from "../../../cluster/links.ts";
+import type { ShardRpcClient } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
@@ -139,7 +139,7 @@ export class ShardedPointStore implements PointStore {
    * Resolves with the call interface when the shards are up. Throws if a shard does not start in
    * time.
    */
-  async whenReachable(shards = this.#map.shards): Promise<LinkService<PointShardCalls>> {
+  async whenReachable(shards = this.#map.shards): Promise<ShardRpcClient<PointShardCalls>> {
     const { links, service } = await this.#linked;
     for (const shard of shards) {
       await links.whenUp(shard);
@@ -263,13 +263,13 @@ export class ShardedPointStore implements PointStore {
    * rely on the current slot map: if it changes, the requests to drop moved points travel over the
    * same links, and so arrive later.
    */
-  async #drainedAndReached(): Promise<LinkService<PointShardCalls>> {
+  async #drainedAndReached(): Promise<ShardRpcClient<PointShardCalls>> {
     if (!this.#isFollower) await this.outbox.drained();
     return this.whenReachable();
   }
 
   async #askAll<T>(
-    ask: (service: LinkService<PointShardCalls>, shard: number) => Promise<T>,
+    ask: (service: ShardRpcClient<PointShardCalls>, shard: number) => Promise<T>,
   ): Promise<T[]> {
     const service = await this.#drainedAndReached();
     return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));

@@ -8,7 +8,7 @@ import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { BindingRunner, BindingMember } from "../../events/binding-runner.ts";
+import { BindingRunner, BindingGroupConsumer } from "../../events/binding-runner.ts";
 import { seriesBindingGroupName } from "../../events/bound-groups.ts";
 import { eventToLineProtocol } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
@@ -110,7 +110,7 @@ class BoundTopic {
   problem: string | undefined;
   readonly #plan: BindingPlan;
   readonly #times: PointTimeAllocator;
-  #member: BindingMember;
+  #member: BindingGroupConsumer;
   /** Set while the database is full. The binding has left its group, so events stay queued. */
   #quotaTimer: Timer | undefined;
   #hasEnded = false;
@@ -124,7 +124,7 @@ class BoundTopic {
     this.#member = this.#join();
   }
 
-  #join(): BindingMember {
+  #join(): BindingGroupConsumer {
     const { model } = this.#options;
     const { topic } = this.#plan;
     const group = seriesBindingGroupName(this.binding.databaseId, this.binding.name);
@@ -132,7 +132,7 @@ class BoundTopic {
     // Allow as many handlers as delivered events, because each event is acknowledged or failed
     // immediately.
     const flow = { credits: CREDITS, handlers: CREDITS };
-    return new BindingMember({ model, topic, group, warn, ...flow }, this);
+    return new BindingGroupConsumer({ model, topic, group, warn, ...flow }, this);
   }
 
   #warn(message: string): void {

@@ -67,7 +67,7 @@ export interface MovedMemberState {
   readonly hasAnswered: boolean;
 }
 
-/** Receives deliveries; see engine/events/encoded-events.ts EncodedSubscriber. */
+/** Receives deliveries; see engine/events/encoded-events.ts EncodedEventSubscriber. */
 export interface Subscriber {
   readonly origin?: ConsumerAddress | undefined;
   deliver(delivery: Delivery): boolean;

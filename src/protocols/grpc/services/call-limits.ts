@@ -7,7 +7,7 @@ import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { LimitEnforcer, RequestSender } from "../../../engine/limits/limits.ts";
-import { CountedConnection } from "../../../engine/limits/counted-connection.ts";
+import { ConnectionLimitSlot } from "../../../engine/limits/counted-connection.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 
@@ -55,7 +55,7 @@ export interface AdmissionDetails {
 export class CallLimiter {
   readonly #limits: LimitEnforcer;
   readonly #call: LimitedCall;
-  #slot: CountedConnection | undefined;
+  #slot: ConnectionLimitSlot | undefined;
   #hasBegun = false;
   #hasEnded = false;
 
@@ -96,7 +96,7 @@ export class CallLimiter {
       key,
       namespaces: namespace === undefined ? [] : [namespace],
       amounts: { requests: call.method === "PublishEach" ? events : 1, bytes, events },
-      slot: (this.#slot ??= new CountedConnection(call.remoteAddress)),
+      slot: (this.#slot ??= new ConnectionLimitSlot(call.remoteAddress)),
       batch,
     });
   }

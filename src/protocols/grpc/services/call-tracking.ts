@@ -10,7 +10,7 @@ import { isBytes } from "../../../base/any-realm.ts";
 import {
   accountForHeader,
   userNameInHeader,
-  verifyHeader,
+  preverifyHeaderPassword,
 } from "../../../engine/auth/request-auth.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { UserPermissions } from "../../../engine/auth/access.ts";
@@ -18,7 +18,7 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { consumerAccessRequests } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { hasLostPermission, keepsAllPermissions } from "../../../engine/auth/lost-permissions.ts";
-import type { UserChange, Users } from "../../../engine/auth/users.ts";
+import type { UserChange, UserStore } from "../../../engine/auth/users.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";
@@ -44,7 +44,7 @@ export interface CallTrackingOptions {
   readonly clock: Clock;
   readonly clients: ClientRegistry;
   /** The users and their permissions. If omitted, every client has all permissions. */
-  readonly users?: Users | undefined;
+  readonly users?: UserStore | undefined;
   /** The rate limits and quotas. If omitted, nothing is limited. */
   readonly limits?: LimitEnforcer | undefined;
   /** Called when a call has ended. */
@@ -278,7 +278,8 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   #afterPassword(pass: () => void): void {
     const { users } = this.#options;
     const isAsked = users !== undefined && !this.#isAboutServer;
-    const known = isAsked && verifyHeader(users, this.#authorization, this.remoteAddress);
+    const known =
+      isAsked && preverifyHeaderPassword(users, this.#authorization, this.remoteAddress);
     if (!known) return pass();
     const resume = (): void => {
       if (!this.#isOver) pass();

@@ -6,8 +6,8 @@ import { CronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { homeNamespace, permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
 import type { ListDescendantNamespaces } from "../../../engine/auth/namespace-access.ts";
-import type { Account, Users } from "../../../engine/auth/users.ts";
-import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
+import type { Account, UserStore } from "../../../engine/auth/users.ts";
+import type { BucketCallExecutor } from "../../../engine/documents/library/document-source.ts";
 import { bucketCallNames } from "../../../engine/documents/library/run-call.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { ListScope } from "../../../engine/keys/collections-api.ts";
@@ -47,10 +47,10 @@ const SCAN_KEYS_MAX = 1000;
 /** The database or transaction on which DataService operations run. */
 export interface DataServiceBackend {
   namespace(name: string): Pick<Namespace, "keys" | "zmap">;
-  documentsIn(namespace: string): DocumentSource;
+  documentsIn(namespace: string): BucketCallExecutor;
   /** Returns a namespace's events. A transaction omits this, as it has its own event operations. */
   eventsOf?(namespace: string): EventsApi;
-  readonly users?: Pick<Users, "changes">;
+  readonly users?: Pick<UserStore, "changes">;
   /**
    * Returns the namespaces API. `check` runs with the namespaces that exist when an operation
    * executes, and throws PERMISSION_DENIED.

@@ -7,7 +7,7 @@ import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import type {
   DocumentBatch,
-  DocumentSource,
+  BucketCallExecutor,
 } from "../../../engine/documents/library/document-source.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
@@ -72,7 +72,7 @@ test("documents are read no faster than the client takes them", async (t) => {
       leave();
     }
   }
-  const source: Partial<DocumentSource> = { read: endless };
+  const source: Partial<BucketCallExecutor> = { read: endless };
   Object.assign(database, { documentsIn: () => source });
   for await (const { text } of remote.bucket("endless").find()) {
     assert.equal(String(text).length, 1_000_000);

@@ -2,7 +2,7 @@
 import { Metadata } from "@grpc/grpc-js";
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type {
-  DocumentSource,
+  BucketCallExecutor,
   BucketCursorCall,
 } from "../../../engine/documents/library/document-source.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
@@ -69,7 +69,7 @@ async function* changeParts(
   const args = argumentsOf(call, "watch");
   const bucket = args.text(0);
   authorizeOperation({ account, namespace, bucket }, documentOperations.watch);
-  const source: DocumentSource = engine.data.documentsIn(namespace);
+  const source: BucketCallExecutor = engine.data.documentsIn(namespace);
   const batches = source.watch(bucket, args.optionalText(1));
   // End the iterator as soon as the client cancels, because the next change may be hours away.
   const end = (): void => void batches.return?.();

@@ -1,7 +1,7 @@
 /** The subset of an open database that the gRPC services use. */
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
-import type { Users } from "../../../engine/auth/users.ts";
+import type { UserStore } from "../../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
@@ -23,7 +23,7 @@ export interface GrpcEngine extends ItemLimit {
   /** The event operations that take and return encoded events. */
   readonly encoded: EncodedEventsApi;
   /** The users and their permissions. If omitted, every client has all permissions. */
-  readonly users?: Users;
+  readonly users?: UserStore;
   /** The rate limits and quotas. If omitted, nothing is limited. */
   readonly limits?: LimitEnforcer | undefined;
   /** Returns the events of a namespace. If omitted, only the "global" namespace exists. */

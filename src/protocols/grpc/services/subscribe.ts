@@ -14,8 +14,8 @@ import type {
   EncodedDelivery,
   EncodedEventsApi,
   EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
+  EncodedEventSubscriber,
+  EncodedEventSubscription,
 } from "../../../engine/events/encoded-events.ts";
 import type { StartPosition } from "../../../engine/events/events-api.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
@@ -91,11 +91,11 @@ function tooLargeError(size: number): string {
 }
 
 /** A subscriber that writes the engine's deliveries to a gRPC call. */
-class CallSubscriber implements EncodedSubscriber {
+class CallSubscriber implements EncodedEventSubscriber {
   readonly #call: SubscribeCall;
   readonly #live: LongLivedCalls;
   readonly #forget: () => void;
-  #subscription: EncodedSubscription | undefined;
+  #subscription: EncodedEventSubscription | undefined;
   #bufferedBytes = 0;
   #full = false;
   #asked = false;
@@ -128,7 +128,7 @@ class CallSubscriber implements EncodedSubscriber {
     call.once("close", () => this.#close());
   }
 
-  get origin(): EncodedSubscriber["origin"] {
+  get origin(): EncodedEventSubscriber["origin"] {
     return { protocol: "grpc", address: this.#call.getPeer() };
   }
 
@@ -176,7 +176,7 @@ class CallSubscriber implements EncodedSubscriber {
     if (!this.#asked) this.#end(status.INVALID_ARGUMENT, "Subscribe: no request was sent");
   }
 
-  #opened(subscription: EncodedSubscription): void {
+  #opened(subscription: EncodedEventSubscription): void {
     this.#subscription = subscription;
     const metadata = new Metadata();
     const { warning } = subscription;

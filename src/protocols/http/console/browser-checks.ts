@@ -17,7 +17,7 @@ import { accountForHeader } from "../../../engine/auth/request-auth.ts";
 import { encodeLoginHeader } from "../../../engine/auth/login-header.ts";
 import type { LoginSession } from "../../../engine/auth/logins.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
-import type { Users } from "../../../engine/auth/users.ts";
+import type { UserStore } from "../../../engine/auth/users.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { LeaderRoute } from "../../leader-route.ts";
@@ -53,7 +53,7 @@ export interface BrowserContext {
 
 export interface BrowserCheckDependencies {
   readonly web: WebSettings | undefined;
-  readonly users: Users | undefined;
+  readonly users: UserStore | undefined;
   readonly series: Pick<SeriesAccess, "isProtected"> | undefined;
   /** The paths of the InfluxDB routes that require permissions, in the router's syntax. */
   readonly seriesPaths: ReadonlySet<string>;

@@ -6,7 +6,7 @@
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
 import { bindingAccessRequests } from "../../../engine/operations/binding-permissions.ts";
-import { samplePermittedNames } from "../../../engine/auth/example-names.ts";
+import { samplePermittedKeysAndChannels } from "../../../engine/auth/example-names.ts";
 import {
   statisticsAccessRequest,
   serverStatisticsAccessRequest,
@@ -26,7 +26,7 @@ import {
 import type { Operation } from "../../../engine/operations/operation.ts";
 import { maySeePayloads } from "../../../engine/operations/payload-permissions.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { operationOfTaskAction } from "../../../engine/monitor/bulk-task.ts";
+import { requiredOperationByTaskAction } from "../../../engine/monitor/bulk-task.ts";
 import { isWriteRoute } from "../route.ts";
 import type { Route } from "../route.ts";
 import { exampleWorkflowTopics, workflowPermissions } from "../workflows/workflow-permissions.ts";
@@ -123,7 +123,7 @@ const deleting: Requirement = ({ allows, name, namespace }) =>
   allows(deleteKeysAccessRequest(name, namespace));
 
 const tasks = [
-  ...Object.entries(operationOfTaskAction).map(([action, operation]) => {
+  ...Object.entries(requiredOperationByTaskAction).map(([action, operation]) => {
     const needs = [eventOperations[operation], eventOperations.replay].map(onTopic);
     return [`startTask:${action} startJob:${action}`, all(...needs)] as const;
   }),
@@ -191,7 +191,7 @@ export function allowedOperations(
   const allows = (...requests: readonly AccessRequest[]): boolean => {
     return account !== undefined && requests.every((each) => !account.access.denial(each));
   };
-  const examples = account === undefined ? [""] : samplePermittedNames(account.access);
+  const examples = account === undefined ? [""] : samplePermittedKeysAndChannels(account.access);
   const names = examples.map((name) => Buffer.from(name, "latin1").toString("utf8"));
   const refused = new Set(isReadOnly ? routes.filter(isWriteRoute).map(({ name }) => name) : []);
   const own = routes.flatMap((each): (readonly [string, Requirement])[] => {

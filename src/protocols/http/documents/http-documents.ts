@@ -5,10 +5,10 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
-import type { DocumentBindings } from "../../../engine/documents/bindings/document-bindings.ts";
+import type { TopicToBucketBindingManager } from "../../../engine/documents/bindings/document-bindings.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import type { Documents } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/documents.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -18,8 +18,8 @@ import { PageCursors } from "./page-cursors.ts";
 
 export interface HttpDocumentsDependencies {
   readonly engine: {
-    readonly documents: Documents;
-    readonly documentBindings?: DocumentBindings;
+    readonly documents: DocumentService;
+    readonly documentBindings?: TopicToBucketBindingManager;
     openSession(): Session;
   };
   readonly clock: Clock;
@@ -48,7 +48,7 @@ export class HttpDocuments {
   }
 
   /** The bindings from topics to buckets, or undefined if the engine does not support them. */
-  get bindings(): DocumentBindings | undefined {
+  get bindings(): TopicToBucketBindingManager | undefined {
     return this.#parts.engine.documentBindings;
   }
 
@@ -58,7 +58,7 @@ export class HttpDocuments {
 }
 
 export interface ScopedDocumentsDependencies {
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   readonly clock: Clock;
   readonly context: CallContext;
   readonly caller: Caller;
@@ -66,7 +66,7 @@ export interface ScopedDocumentsDependencies {
 }
 
 export class ScopedDocuments {
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   readonly context: CallContext;
   readonly clock: Clock;
   readonly caller: Caller;
@@ -121,7 +121,7 @@ export function openScopedDocuments(backend: {
 /** Throws NOT_FOUND if the server does not support bindings to buckets. */
 export function requireDocumentBindings(backend: {
   readonly documents?: HttpDocuments;
-}): DocumentBindings {
+}): TopicToBucketBindingManager {
   const bindings = backend.documents?.bindings;
   if (bindings !== undefined) return bindings;
   throw new CronosError("NOT_FOUND", "This server has no bindings to buckets");

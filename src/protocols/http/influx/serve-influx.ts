@@ -8,7 +8,7 @@ import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import type { SeriesCaller } from "../../../engine/operations/series-access.ts";
-import { defaultUser } from "../../../engine/auth/users.ts";
+import { defaultUserName } from "../../../engine/auth/users.ts";
 import { admitRequest } from "../admit-request.ts";
 import { toHttpError, secondsToRetry, requestForLog } from "../http-errors.ts";
 import { isFromConsole } from "../console/page-site.ts";
@@ -140,7 +140,7 @@ function routeOf(
 
 /** Returns "user:address", or only the address for anonymous requests and the default user. */
 function senderOf(caller: SeriesCaller, address: string): string {
-  const isNamed = caller !== "nobody" && caller.label !== defaultUser;
+  const isNamed = caller !== "nobody" && caller.label !== defaultUserName;
   return isNamed ? `${caller.label}:${address}` : address;
 }
 

@@ -2,7 +2,7 @@
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { EventState } from "../../../engine/events/events-api.ts";
 import type { EventFilter } from "../../../engine/monitor/filter.ts";
-import { unfinishedStates } from "../../../engine/monitor/bulk-task.ts";
+import { unfinishedEventStates } from "../../../engine/monitor/bulk-task.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { eventIdSchema, timeSchema, toUnixMs } from "../event-json.ts";
 import { integer, optional, record, string } from "../schema.ts";
@@ -12,7 +12,7 @@ const TEXT_CHARS_MAX = 1000;
 
 /** Aliases that a filter may use for one or more event states. */
 const stateAliases: Readonly<Record<string, readonly EventState[]>> = {
-  unfinished: unfinishedStates,
+  unfinished: unfinishedEventStates,
   waiting: ["ready", "retrying"],
   due: ["pending"],
   out: ["running"],

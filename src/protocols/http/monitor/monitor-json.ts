@@ -1,6 +1,6 @@
 /** The schemas and JSON conversions for the responses of the monitoring routes. */
 import type { StoredEvent } from "../../../engine/events/events-api.ts";
-import type { EventDetails } from "../../../engine/monitor/topic-reads.ts";
+import type { EventStateAndHistory } from "../../../engine/monitor/topic-reads.ts";
 import type { WithPayloadSize } from "../../../engine/monitor/search-events.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { storedEventJson } from "../event-json.ts";
@@ -127,7 +127,7 @@ export const searchFields = {
 };
 
 export function lifecycleJson(
-  { whereabouts, history }: EventDetails,
+  { whereabouts, history }: EventStateAndHistory,
   event: { topic: string; id: string },
 ): object {
   if (whereabouts === undefined) {

@@ -3,14 +3,18 @@
  * Events. Notices are dropped for a slow client.
  */
 import { PassThrough } from "node:stream";
-import type { Monitor } from "../../../engine/monitor/monitor.ts";
+import type { MonitoringSession } from "../../../engine/monitor/monitor.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { startHeartbeat } from "../heartbeat.ts";
 import type { RouteResult } from "../route.ts";
 
 const waitingBytesMax = 256 * 1024;
 
-export function streamTopicActivity(monitor: Monitor, topic: string, clock: Clock): RouteResult {
+export function streamTopicActivity(
+  monitor: MonitoringSession,
+  topic: string,
+  clock: Clock,
+): RouteResult {
   const body = new PassThrough({ highWaterMark: waitingBytesMax });
   let missed = 0;
   const finish = (): void => {

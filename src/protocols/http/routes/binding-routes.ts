@@ -7,9 +7,9 @@ import {
   bindingRunAsUser,
 } from "../../../engine/operations/binding-permissions.ts";
 import type {
-  BindingInfo,
-  BindingRequest,
-  DocumentBindings,
+  TopicToBucketBindingInfo,
+  TopicToBucketBindingSpec,
+  TopicToBucketBindingManager,
 } from "../../../engine/documents/bindings/document-bindings.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { toBodySchema } from "../documents/document-schemas.ts";
@@ -64,7 +64,7 @@ const Binding = object(
   { title: "Binding" },
 );
 
-function bindingJson(binding: BindingInfo): object {
+function bindingJson(binding: TopicToBucketBindingInfo): object {
   const { filter, update, isUpsert, isMulti, ...others } = binding;
   const change = { filter: plain(filter), update: plain(update), upsert: isUpsert, multi: isMulti };
   return { ...others, ...change };
@@ -122,7 +122,7 @@ const putBinding = defineRoute({
  */
 function authorizeExisting(
   place: ScopedDocuments,
-  bindings: DocumentBindings,
+  bindings: TopicToBucketBindingManager,
   name: string,
 ): boolean {
   const binding = bindings.list(place.context).find((each) => each.name === name);
@@ -132,7 +132,7 @@ function authorizeExisting(
   return true;
 }
 
-function requestIn(fields: RequestFields): Omit<BindingRequest, "name"> {
+function requestIn(fields: RequestFields): Omit<TopicToBucketBindingSpec, "name"> {
   const update = fields.value("update");
   return {
     topic: fields.text("topic"),

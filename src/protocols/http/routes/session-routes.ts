@@ -3,11 +3,11 @@ import { CronosError } from "../../../base/errors.ts";
 import {
   accountForHeader,
   userNameInHeader,
-  verifyHeader,
+  preverifyHeaderPassword,
 } from "../../../engine/auth/request-auth.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { LOGIN_TTL_MS } from "../../../engine/auth/logins.ts";
-import type { Users } from "../../../engine/auth/users.ts";
+import type { UserStore } from "../../../engine/auth/users.ts";
 import { describeSession, SessionSchema } from "../console/describe-session.ts";
 import { formatSetCookie, cookieName, parseSessionCookies } from "../console/session-cookie.ts";
 import { crossSiteError } from "../cross-origin.ts";
@@ -36,7 +36,7 @@ const getSession = defineRoute({
   async handle({ query: { namespace }, address }, backend) {
     const { users, browser } = partsOf(backend);
     const { authorization } = browser.headers;
-    await verifyHeader(users, authorization, address);
+    await preverifyHeaderPassword(users, authorization, address);
     const account = accountForHeader(users, authorization);
     if (account === undefined && authorization !== undefined) {
       users.logDenial(userNameInHeader(authorization), refusedLogin, address);
@@ -111,7 +111,7 @@ export const sessionRoutes = defineRouteGroup("Session", {
  * of other servers on the same host are kept.
  */
 async function endSessions(
-  { logins }: Users,
+  { logins }: UserStore,
   { headers, isSecure }: BrowserInfo,
 ): Promise<string[]> {
   const own = parseSessionCookies(headers.cookie).filter(({ token }) => logins.find(token));
@@ -124,7 +124,7 @@ function answer(body: object, cookies: readonly string[]): RouteResult {
   return { status: 200, body, headers: { "cache-control": "no-store", ...set } };
 }
 
-function partsOf({ users, browser }: HttpBackend): { users: Users; browser: BrowserInfo } {
+function partsOf({ users, browser }: HttpBackend): { users: UserStore; browser: BrowserInfo } {
   if (users !== undefined && browser !== undefined) return { users, browser };
   throw new CronosError("NOT_FOUND", "This server has no users");
 }

@@ -4,7 +4,7 @@
  */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
-import { statisticsRule } from "../../../engine/auth/roles.ts";
+import { allowCollectionStatsRule } from "../../../engine/auth/roles.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -86,7 +86,7 @@ function operationsIn(call: CommandCall): readonly OperationCall[] {
   const pipeline = call.args.value("pipeline");
   const own = { ...commandScope(call), operation: documentOperations.aggregate, args: [pipeline] };
   const isStatistics = isArray(pipeline) && statistics.has(firstStage(pipeline)[0]);
-  return [isStatistics ? withAccessDetails(own, { rules: [statisticsRule] }) : own];
+  return [isStatistics ? withAccessDetails(own, { rules: [allowCollectionStatsRule] }) : own];
 }
 
 export const aggregateCommands: CommandDefinitions = {

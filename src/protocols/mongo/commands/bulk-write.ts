@@ -8,7 +8,7 @@ import type {
   MaybePromise,
   RetryableWriteAttempt,
 } from "../../../engine/documents/documents-api.ts";
-import type { Documents } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/documents.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -102,7 +102,7 @@ interface Counts {
 }
 
 interface StatementContext {
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   readonly context: CallContext;
   readonly args: CommandCall["args"];
   readonly once: RetryableWriteAttempt | undefined;

@@ -3,7 +3,7 @@ import { areEqual } from "../../../bson/compare.ts";
 import { bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type {
-  IndexChange,
+  IndexOptionsUpdate,
   IndexInfo,
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
@@ -34,7 +34,7 @@ export function changeIndex(
   });
 }
 
-function changeIn(spec: BsonDocument): IndexChange {
+function changeIn(spec: BsonDocument): IndexOptionsUpdate {
   const fields = FieldReader.of("collMod.index", spec);
   for (const name of spec.keys()) fields.checkName(name, ["name", "keyPattern", ...options]);
   const index = fields.text("name") ?? fields.document("keyPattern");
@@ -61,7 +61,7 @@ function changeIn(spec: BsonDocument): IndexChange {
   };
 }
 
-function answerOf(change: IndexChange, before: IndexInfo | undefined): BsonDocument {
+function answerOf(change: IndexOptionsUpdate, before: IndexInfo | undefined): BsonDocument {
   const { expireAfterSeconds, isHidden, isUnique, preparesUnique } = change;
   const { isUnique: wasUnique = false, preparesUnique: wasPrepared = false } = before ?? {};
   const hasTime = expireAfterSeconds !== undefined;

@@ -6,7 +6,7 @@
 import { bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { StoredUserState } from "../../../engine/auth/access.ts";
-import { newUserState } from "../../../engine/auth/access.ts";
+import { initialUserState } from "../../../engine/auth/access.ts";
 import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { isSameRole } from "../../../engine/auth/roles.ts";
@@ -77,7 +77,7 @@ async function createUser(call: CommandCall): Promise<BsonDocument> {
     throw mqlError("BadValue", `${text} as the user's source db`);
   }
   const make = (before: StoredUserState | undefined): StoredUserState => {
-    if (before === undefined) return { ...changed(call, newUserState, password), isOn: true };
+    if (before === undefined) return { ...changed(call, initialUserState, password), isOn: true };
     throw mqlError(51003, `User "${name}@${args.database}" already exists`);
   };
   await client.server.engine.users.update(toBinaryString(name), make, [password]);

@@ -3,7 +3,7 @@
  * dropped or renamed.
  */
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
-import type { Documents } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/documents.ts";
 import { viewDefinitionOf } from "../../../engine/documents/view-definition.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -15,7 +15,7 @@ export type CollectionIdentity = Pick<BucketInfo, "name" | "uuid">;
  * does not exist.
  */
 export function resolveCollection(
-  documents: Documents,
+  documents: DocumentService,
   context: CallContext,
   name: string,
 ): CollectionIdentity | undefined {
@@ -26,7 +26,7 @@ export function resolveCollection(
 
 /** Throws QueryPlanKilled if the collection was dropped or renamed. */
 export function checkCollectionExists(
-  documents: Documents,
+  documents: DocumentService,
   context: CallContext,
   { name, uuid }: CollectionIdentity,
 ): void {

@@ -4,7 +4,7 @@ import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument, BsonFieldValues } from "../../../bson/types.ts";
 import type {
   BucketOptions,
-  ChangedDefinition,
+  BucketDefinitionChange,
   DocumentChange,
   IndexRequest,
 } from "../../../engine/documents/documents-api.ts";
@@ -45,8 +45,8 @@ function creation(options: BucketOptions): BsonFieldValues {
 }
 
 function modification(
-  was: ChangedDefinition,
-  is: ChangedDefinition,
+  was: BucketDefinitionChange,
+  is: BucketDefinitionChange,
   uuid?: Binary,
 ): BsonFieldValues {
   const shown = Object.fromEntries(describeCollectionOptions(was.options));

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
 import type { BsonArray } from "../../../bson/types.ts";
-import { unrestrictedUserState, newUserState } from "../../../engine/auth/access.ts";
+import { unrestrictedUserState, initialUserState } from "../../../engine/auth/access.ts";
 import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { describeRole, parseRoles, rolesOf, withOnlyRoles } from "./roles.ts";
 
-const userWith = (roles: BsonArray) => withOnlyRoles(newUserState, parseRoles(roles, "shop"));
+const userWith = (roles: BsonArray) => withOnlyRoles(initialUserState, parseRoles(roles, "shop"));
 const listed = (state: StoredUserState) => rolesOf(state).map(describeRole);
 
 const role = (name: string, db: string) => bson({ role: name, db });
@@ -66,7 +66,7 @@ test("setting a user's roles replaces its selectors", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const { users } = fixture.engine;
-  await users.update("ann", () => ({ ...newUserState, selectors }), []);
+  await users.update("ann", () => ({ ...initialUserState, selectors }), []);
   const socket = fixture.connect();
   await socket.ask({ updateUser: "ann", roles: ["read"] });
   socket.close();

@@ -9,14 +9,14 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import { hmac, SCRAM_ITERATIONS } from "../../../engine/auth/scram-keys.ts";
 import type { ScramKeys } from "../../../engine/auth/scram-keys.ts";
-import type { Account, Users } from "../../../engine/auth/users.ts";
+import type { Account, UserStore } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
 const NONCE_BYTES = 24;
 const NONCE_LENGTH_MAX = 1024;
 
 export interface ScramOptions {
-  readonly users: Users;
+  readonly users: UserStore;
   readonly random: { bytes(count: number): Uint8Array };
   /** The client's address. */
   readonly client: string;

@@ -4,7 +4,7 @@
  * elsewhere.
  */
 import type { StoredUserState } from "../../../engine/auth/access.ts";
-import { userManagementRule } from "../../../engine/auth/roles.ts";
+import { allowUserManagementRule } from "../../../engine/auth/roles.ts";
 import type { Role } from "../../../engine/auth/roles.ts";
 import { checkAccess, serverOperation, withAccessDetails } from "../access.ts";
 import type { CommandCall, OperationsOfCall } from "../command.ts";
@@ -22,7 +22,7 @@ function administers({ client }: CommandCall, database: string): boolean {
 export function userAdminOperation(command: string): OperationsOfCall {
   return (call) =>
     serverOperation(command)(call).map((each) =>
-      withAccessDetails(each, { rules: [userManagementRule] }),
+      withAccessDetails(each, { rules: [allowUserManagementRule] }),
     );
 }
 

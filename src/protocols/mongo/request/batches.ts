@@ -3,7 +3,7 @@
  * go to.
  */
 import type { BsonDocument } from "../../../bson/types.ts";
-import { finishSteppedWrite } from "../../../engine/documents/committed-in-steps.ts";
+import { awaitMultiCommitWrite } from "../../../engine/documents/committed-in-steps.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CommandCall } from "../command.ts";
 import { runStatements } from "./statements.ts";
@@ -32,7 +32,7 @@ export function runBatch(
   };
   const errors = batchWrites(call, statements.count, () => runStatements({ ...statements, run }));
   if (!(errors instanceof Promise) || !wantsAcknowledgement(call)) return errors;
-  return finishSteppedWrite(call.context, errors, () => current > 0);
+  return awaitMultiCommitWrite(call.context, errors, () => current > 0);
 }
 
 function wantsAcknowledgement({ args }: CommandCall): boolean {

@@ -1,9 +1,9 @@
 /** Arguments that several commands have in common. */
-import type { BucketRequest } from "../../../engine/documents/documents-api.ts";
+import type { BaseBucketRequest } from "../../../engine/documents/documents-api.ts";
 import type { FieldReader } from "./fields.ts";
 
 /** Reads the options that all queries accept. */
-export function readQueryOptions(fields: FieldReader): Omit<BucketRequest, "bucket"> {
+export function readQueryOptions(fields: FieldReader): Omit<BaseBucketRequest, "bucket"> {
   return {
     collation: fields.document("collation"),
     let: fields.document("let"),

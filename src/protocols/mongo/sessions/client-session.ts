@@ -13,7 +13,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
-import type { Documents } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/documents.ts";
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
 import { receiptSessionKey } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -78,7 +78,10 @@ export class ClientSession {
   }
 
   /** Begins a transaction. If a promise is returned, the caller must await it. */
-  begin(number: bigint, documents?: Pick<Documents, "transactionsOf">): Promise<void> | undefined {
+  begin(
+    number: bigint,
+    documents?: Pick<DocumentService, "transactionsOf">,
+  ): Promise<void> | undefined {
     this.#checkNumber(number);
     if (number === this.#number) {
       const text = `Cannot start a transaction at given transaction number ${number}`;
@@ -91,7 +94,10 @@ export class ClientSession {
     return this.run(() => this.#begin(number, documents)) as Promise<void> | undefined;
   }
 
-  #begin(number: bigint, documents?: Pick<Documents, "transactionsOf">): Promise<void> | undefined {
+  #begin(
+    number: bigint,
+    documents?: Pick<DocumentService, "transactionsOf">,
+  ): Promise<void> | undefined {
     if (!this.#isOpenAs(number)) return undefined;
     this.#transactions = documents?.transactionsOf(this.session) ?? this.session;
     return this.#transactions.begin()?.then(

@@ -5,7 +5,7 @@
  */
 import { Timestamp } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { Documents } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/documents.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { timestampToMs, timestampOf } from "../cluster-time.ts";
@@ -35,7 +35,7 @@ export class SnapshotRegistry {
   }
 
   /** Returns the existing snapshot for `time`, or takes a new snapshot if `time` is undefined. */
-  use(time: BsonValue | undefined, documents?: Documents): Snapshot {
+  use(time: BsonValue | undefined, documents?: DocumentService): Snapshot {
     if (time === undefined) return this.#begin(documents);
     if (!(time instanceof Timestamp)) {
       const text = "BSON field 'readConcern.atClusterTime' must be of the type 'timestamp'";
@@ -54,7 +54,7 @@ export class SnapshotRegistry {
     this.#snapshots.clear();
   }
 
-  #begin(documents: Documents | undefined): Snapshot {
+  #begin(documents: DocumentService | undefined): Snapshot {
     this.#evict();
     // The time identifies the snapshot, so it must be unique.
     const at = Math.max(this.#time.now, this.#newest + 1);

@@ -9,7 +9,11 @@ import { beginExclusiveAccessRequest } from "../../../engine/auth/exclusive-requ
 import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
 import { firstDenial } from "../../../engine/operations/authorize.ts";
 import type { AclRules } from "../../../engine/auth/rule-set.ts";
-import { describeAccess, describeRoles, describeKeyRule } from "../../../engine/auth/rules.ts";
+import {
+  formatUserAsAclRules,
+  describeRoles,
+  describeKeyRule,
+} from "../../../engine/auth/rules.ts";
 import type { AclCommandCatalog } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { topicAccessRequests } from "../../../engine/operations/guarded-events.ts";
@@ -57,7 +61,9 @@ const subcommands: Subcommands = {
     summary: "Lists the users with their rules",
     run: ({ server }, _args, reply) => {
       const { all } = server.engine.users;
-      reply.binaries(all.map(({ name, access }) => `user ${name} ${describeAccess(access.state)}`));
+      reply.binaries(
+        all.map(({ name, access }) => `user ${name} ${formatUserAsAclRules(access.state)}`),
+      );
     },
   },
   getuser: { arity: 3, summary: "Returns the rules of a user", run: getUser },

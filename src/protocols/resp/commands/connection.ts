@@ -1,7 +1,7 @@
 /** Implements the connection commands PING, ECHO, HELLO, AUTH, QUIT, RESET and SELECT. */
 import { keyFromBytes } from "../../../base/key.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
-import { defaultUser } from "../../../engine/auth/users.ts";
+import { defaultUserName } from "../../../engine/auth/users.ts";
 import { databasePath } from "../../../models/namespaces/databases.ts";
 import { admitLogin } from "../admit-command.ts";
 import { formatClientInfo } from "../client-line.ts";
@@ -117,7 +117,7 @@ interface Login {
 function loginOf(args: readonly Buffer[]): Login {
   const [first = "", second] = args.map(keyFromBytes);
   return second === undefined
-    ? { user: defaultUser, password: first }
+    ? { user: defaultUserName, password: first }
     : { user: first, password: second };
 }
 
@@ -195,7 +195,7 @@ interface HelloOptions {
 }
 
 function helloOptions(args: readonly Buffer[]): HelloOptions {
-  const options: HelloOptions = { user: defaultUser, password: undefined, name: undefined };
+  const options: HelloOptions = { user: defaultUserName, password: undefined, name: undefined };
   for (let at = 0; at < args.length;) {
     const option = String(args[at]);
     const left = args.length - at - 1;

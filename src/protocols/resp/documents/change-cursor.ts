@@ -5,8 +5,8 @@
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import {
-  finishSteppedWrite,
-  PARTLY_APPLIED_NOTE,
+  awaitMultiCommitWrite,
+  PARTLY_APPLIED_ERROR_SUFFIX,
 } from "../../../engine/documents/committed-in-steps.ts";
 import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -62,7 +62,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
     if (!isAll) return andThen(this.#change(), (ids) => this.#batch(ids));
     const ids: BsonValue[] = [];
     if (!context.isAtomic) {
-      return finishSteppedWrite(context, this.#changeAll(ids), () => ids.length > 0);
+      return awaitMultiCommitWrite(context, this.#changeAll(ids), () => ids.length > 0);
     }
     context.atomically(() => {
       do for (const id of expectSync(this.#change())) ids.push(id);
@@ -87,7 +87,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
       // separately.
       context.transaction?.end(toSerializableError(error));
       if (context.isAutocommit && isReplyError(error)) {
-        throw new ReplyError(error.message + PARTLY_APPLIED_NOTE);
+        throw new ReplyError(error.message + PARTLY_APPLIED_ERROR_SUFFIX);
       }
       throw error;
     }

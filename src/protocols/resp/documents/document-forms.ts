@@ -80,8 +80,8 @@ function withObjectId(document: BsonDocument): BsonDocument {
 }
 
 /**
- * Converts a string of 24 hexadecimal digits to an ObjectId, because replies show ObjectIds that
- * way. Returns other values unchanged.
+ * Converts a string of 24 hexadecimal digits to an ObjectId, because replies show ObjectIdGenerator
+ * that way. Returns other values unchanged.
  */
 export function coerceObjectId(value: BsonValue): BsonValue {
   const isHex = typeof value === "string" && /^[\da-f]{24}$/i.test(value);

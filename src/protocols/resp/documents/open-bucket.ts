@@ -1,7 +1,7 @@
 /** Looks up the bucket that a command refers to. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
-import type { Documents } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/documents.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -12,12 +12,12 @@ export interface OpenBucket {
   readonly name: string;
   /** The bucket's default collation, which a query may override. */
   readonly collation: BsonDocument | undefined;
-  readonly documents: Documents;
+  readonly documents: DocumentService;
   /** The transaction and namespace in which the command has started. */
   readonly context: CallContext;
 }
 
-export function documentServiceOf(client: RespClient): Documents {
+export function documentServiceOf(client: RespClient): DocumentService {
   return client.server.engine.documents;
 }
 

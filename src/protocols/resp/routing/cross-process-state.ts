@@ -4,9 +4,9 @@
  * process that owns it.
  */
 import type { Key } from "../../../base/key.ts";
-import type { Links, LinkService } from "../../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
-import type { ScanCursors } from "../../../engine/keys/scan-cursors.ts";
+import type { ScanCursorRegistry } from "../../../engine/keys/scan-cursors.ts";
 import { sendInvalidation } from "../client-tracking.ts";
 import type { RespServer, ShardPort } from "../command.ts";
 import { applySettings } from "../commands/config.ts";
@@ -25,16 +25,16 @@ interface Calls {
 export class CrossProcessRespState {
   /** The address of each shard for Redis Cluster clients, indexed by shard. */
   readonly ports: (ShardPort | undefined)[] = [];
-  readonly cursors: ScanCursors;
-  readonly #links: Links;
-  readonly #service: LinkService<Calls>;
+  readonly cursors: ScanCursorRegistry;
+  readonly #links: ShardLinkManager;
+  readonly #service: ShardRpcClient<Calls>;
   /**
    * The settings changed by CONFIG SET. A restarted process receives them from the other processes.
    */
   readonly #settings = new Map<string, string>();
   readonly #monitored = new Set<number>();
 
-  constructor(links: Links, server: RespServer) {
+  constructor(links: ShardLinkManager, server: RespServer) {
     const { clients } = server;
     const { monitors } = clients;
     this.#links = links;

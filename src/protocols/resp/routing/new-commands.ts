@@ -2,7 +2,7 @@
  * Prevents forwarding a command to a node whose software version is too old to know it. Version
  * 0.1.0 stops replying to the client after such a command.
  */
-import type { Links } from "../../../cluster/links.ts";
+import type { ShardLinkManager } from "../../../cluster/links.ts";
 import type { SentCommand } from "../command.ts";
 
 const newGroups = new Set(["list", "set", "sorted-set", "stream", "hyperloglog", "scripting"]);
@@ -11,7 +11,7 @@ const newNames = new Set(
 );
 
 /** Throws during a rolling upgrade if an older node may not know the command. */
-export function checkAllNodesSupport(links: Links, { spec, name }: SentCommand): void {
+export function checkAllNodesSupport(links: ShardLinkManager, { spec, name }: SentCommand): void {
   const isNew = newGroups.has(spec.group) || newNames.has(spec.name);
   if ((!isNew && spec.alias === undefined) || links.olderNode === undefined) return;
   const sent = String(name).toUpperCase();

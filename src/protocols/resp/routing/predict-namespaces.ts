@@ -5,7 +5,7 @@
  * wrong.
  */
 import { readExpectedNamespace } from "../../../engine/keys/expected-namespace.ts";
-import type { ExpectedNamespace } from "../../../engine/keys/expected-namespace.ts";
+import type { ExpectedNamespaceResolution } from "../../../engine/keys/expected-namespace.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { accessDenial } from "../access.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -18,8 +18,8 @@ import { changesEvents } from "./topic-routes.ts";
  * The predicted state, after a command, of the current namespace and of any requested namespace.
  */
 export type PredictedNamespaces = readonly [
-  current: ExpectedNamespace,
-  ...asked: ExpectedNamespace[],
+  current: ExpectedNamespaceResolution,
+  ...asked: ExpectedNamespaceResolution[],
 ];
 
 export function changesNamespaceTree(command: SentCommand): boolean {
@@ -69,7 +69,7 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
   }
 }
 
-function asked(tx: Transaction, command: SentCommand): ExpectedNamespace[] {
+function asked(tx: Transaction, command: SentCommand): ExpectedNamespaceResolution[] {
   try {
     return fullCommandName(command) === "namespace|use"
       ? [readExpectedNamespace(tx, String(command.args[1]))]

@@ -1,6 +1,6 @@
 /** Holds the per-client state that commands need to run on other shards. */
 import { hashSlotOfKey } from "../../../base/crc16.ts";
-import type { Links } from "../../../cluster/links.ts";
+import type { ShardLinkManager } from "../../../cluster/links.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { DiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
@@ -24,7 +24,7 @@ export interface RoutingHost extends ShardForwarderHost {
 export class RoutingContext implements LocalShardSession {
   readonly client: RespClient;
   readonly shards: Shards;
-  readonly links: Links;
+  readonly links: ShardLinkManager;
   readonly shared: CrossProcessRespState;
   readonly forwarder: ShardForwarder;
   readonly coordinator: Coordinator;

@@ -4,7 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import type { LinkService } from "../../../cluster/links.ts";
+import type { ShardRpcClient } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { UnblockReason } from "../../clients.ts";
@@ -49,7 +49,7 @@ export class RespShardRouting implements RespRouting, ShardCommandRouterHost {
    * The server for proxied sessions. It has no limits, because the client's process enforces them.
    */
   readonly #server: ListeningServer;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
   /** The proxied sessions on this shard, indexed by the client's process and number. */
   readonly #sessions: Map<number, ProxiedSession>[];
   readonly #proxies: Map<number, SessionProxy>[];

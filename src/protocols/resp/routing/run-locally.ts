@@ -2,7 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import type { ExpectedNamespace } from "../../../engine/keys/expected-namespace.ts";
+import type { ExpectedNamespaceResolution } from "../../../engine/keys/expected-namespace.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
 import type { CommandWithStats, RespClient, SentCommand } from "../command.ts";
@@ -24,7 +24,7 @@ export interface ClientContext {
   readonly user: string;
   readonly name: string;
   readonly namespace: string;
-  readonly assumed: ExpectedNamespace | undefined;
+  readonly assumed: ExpectedNamespaceResolution | undefined;
   readonly version: RespVersion;
   readonly attributes: SessionAttributes;
   readonly cursorHome?: number | undefined;

@@ -5,7 +5,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { hashSlotOfKey } from "../../../base/crc16.ts";
-import type { LinkService } from "../../../cluster/links.ts";
+import type { ShardRpcClient } from "../../../cluster/links.ts";
 import type { NodeReplicas } from "../../../sharding/copies/node-replicas.ts";
 import { ConnectedClient } from "../client.ts";
 import type {
@@ -43,7 +43,7 @@ interface Calls {
 export class RespReplicaReads implements RespStaleReads {
   readonly #copies: NodeReplicas;
   readonly #refresh: () => void;
-  readonly #service: LinkService<Calls>;
+  readonly #service: ShardRpcClient<Calls>;
 
   /**
    * Must be called before the replicas start. `refresh` updates this process's view of the keys.
