@@ -17,7 +17,7 @@ import { parseArgs } from "node:util";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { must } from "../src/base/assert.ts";
 import { connect } from "../src/client/connect.ts";
-import { connectNats } from "../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../src/log/jetstream/connect-nats.ts";
 import { streamNameOf } from "../src/log/jetstream/stream-config.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
 import { findServer, missingServerMessage } from "../test/support/real-server.ts";
@@ -109,7 +109,7 @@ async function pauseOf(ending: FailureMode, { cluster, writer }: Running): Promi
 
 /** Returns the name of the nats-server that leads the log's stream. */
 async function logLeader(nats: NatsCluster): Promise<string> {
-  const connection = await connectNats(nats.addresses);
+  const connection = await connectNatsCluster(nats.addresses);
   try {
     const manager = await jetstreamManager(connection, { checkAPI: false });
     const { cluster } = await manager.streams.info(streamNameOf("0"));

@@ -16,7 +16,7 @@ import { Redis } from "ioredis";
 import { must } from "../src/base/assert.ts";
 import { requestShardAction } from "../src/cli/cluster/remote-shards.ts";
 import { heartbeatSubjectOf } from "../src/cluster/nats-peers.ts";
-import { connectNats } from "../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../src/log/jetstream/connect-nats.ts";
 import { longLeaseFlags } from "../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
 import { NodeProcess } from "../test/support/node-process.ts";
@@ -126,7 +126,7 @@ export function benchCosts({ shards, steadyMs }: ReplicaOptions): Promise<Measur
 
 /** Publishes heartbeats of fictitious stopped processes and returns the number sent. */
 async function announce(nats: NatsCluster, ms: number): Promise<number> {
-  const connection = await connectNats(nats.addresses);
+  const connection = await connectNatsCluster(nats.addresses);
   const subject = heartbeatSubjectOf({ shard: "shards", node: "" });
   let sent = 0;
   for (

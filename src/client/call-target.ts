@@ -2,7 +2,7 @@
  * Determines which data a call accesses, so that the call can go to the shard that owns the data.
  */
 import { hashSlotOfKey } from "../base/crc16.ts";
-import { fieldOf } from "../engine/operations/operation.ts";
+import { readUnvalidatedField } from "../engine/operations/operation.ts";
 import { operationsByName } from "../engine/operations/table.ts";
 import { tryOrUndefined } from "../base/or-undefined.ts";
 import { findElement, readDocument, readField } from "../bson/read.ts";
@@ -38,7 +38,7 @@ export function routingKeyOfCall(request: DataRequest): CallRoutingKey | undefin
   if (operation.startsWith("bucket.")) {
     return ["bucket", namespace, first?.text ?? "", second?.bytes];
   }
-  const reach = fieldOf(operationsByName.get(operation), "reach");
+  const reach = readUnvalidatedField(operationsByName.get(operation), "reach");
   if (reach !== "key" && reach !== "keys") return undefined;
   return hashSlotOfKey(first?.bytes ?? Buffer.from(first?.text ?? ""));
 }

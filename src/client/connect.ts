@@ -27,7 +27,7 @@ import { SystemDatabaseClock } from "../engine/library/database-clock.ts";
 import type { EventsApi, SubscribeOptions } from "../engine/events/events-api.ts";
 import { Worker } from "../engine/events/worker.ts";
 import { createSeriesApi } from "../engine/series/statements/series-api.ts";
-import { withJobs } from "../jobs/with-jobs.ts";
+import { withJobAndWorkflowApis } from "../jobs/with-jobs.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
@@ -256,5 +256,5 @@ export async function connect(
     close,
     [Symbol.asyncDispose]: close,
   });
-  return withJobs(members, { async: transactOver(calls, consumers, clock) });
+  return withJobAndWorkflowApis(members, { async: transactOver(calls, consumers, clock) });
 }

@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Client } from "@grpc/grpc-js";
 import { asBuffer } from "../base/as-buffer.ts";
 import { SlotMap } from "../cluster/slot-map.ts";
-import { SHARD_LOOKUP_TARGETS_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
+import { SHARD_LOOKUP_TARGETS_MAX, NO_OWNING_SHARD } from "../engine/parts/shard-locations.ts";
 import type { ShardLookupTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import { hashedKeyPattern } from "../models/documents/placement.ts";
@@ -157,7 +157,7 @@ export class DirectShardRouter {
     // Data without a single owner goes to the main connection's process. Any process can route such
     // calls, which takes load off the meta shard.
     const homeShard = processes.findIndex((each) => each !== undefined && each.token === homeToken);
-    const ownerAt = (at: number) => (owners[at] === NO_OWNER ? homeShard : owners[at]);
+    const ownerAt = (at: number) => (owners[at] === NO_OWNING_SHARD ? homeShard : owners[at]);
     await this.#switchTo({
       slots,
       owners: new Map(wanted.map((each, at) => [nameOf(each), ownerAt(at)])),

@@ -15,10 +15,10 @@ import {
   orderedMapOperations,
   namespaceOperations,
 } from "../engine/operations/key-operations.ts";
-import { implementOperations } from "../engine/operations/operation.ts";
+import { createApiFromOperations } from "../engine/operations/operation.ts";
 import type {
   OperationArguments,
-  Operation,
+  OperationDefinition,
   OperationRunner,
 } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -79,7 +79,7 @@ export function createRemoteNamespacesApi(calls: RpcClient): NamespacesApi {
 /** Returns a function that runs the operation through DataService.Call. */
 export function createRemoteOperationRunner(
   name: string,
-  { shapes, rest }: Operation,
+  { shapes, rest }: OperationDefinition,
 ): OperationRunner<RemoteOperationContext> {
   return async (callContext, args) => {
     // Drop extra arguments, such as the index that Array.map() passes to its callback.
@@ -99,7 +99,7 @@ async function call(
   return decodeDataValue(await calls.call<DataValueMessage>("DataService", "Call", request));
 }
 
-const remoteKeys = implementOperations<KeysApi, RemoteOperationContext>(
+const remoteKeys = createApiFromOperations<KeysApi, RemoteOperationContext>(
   keyOperations,
   (name, operation) => {
     if (name === "scan")
@@ -114,7 +114,7 @@ const remoteKeys = implementOperations<KeysApi, RemoteOperationContext>(
   },
 );
 
-const remoteZMap = implementOperations<ZMapApi, RemoteOperationContext>(
+const remoteZMap = createApiFromOperations<ZMapApi, RemoteOperationContext>(
   orderedMapOperations,
   (name, operation) => {
     if (name !== "watch") return createRemoteOperationRunner(`zmap.${name}`, operation);
@@ -126,7 +126,7 @@ const remoteZMap = implementOperations<ZMapApi, RemoteOperationContext>(
   },
 );
 
-const remoteTree = implementOperations<NamespacesApi, RemoteOperationContext>(
+const remoteTree = createApiFromOperations<NamespacesApi, RemoteOperationContext>(
   namespaceOperations,
   (name, operation) => {
     return createRemoteOperationRunner(`namespaces.${name}`, operation);

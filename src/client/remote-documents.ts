@@ -12,7 +12,7 @@ import type {
   BucketCallExecutor,
   BucketCursorCall,
 } from "../engine/documents/library/document-source.ts";
-import { isWritingCall } from "../engine/operations/document-operations.ts";
+import { isDocumentWriteCall } from "../engine/operations/document-operations.ts";
 import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type {
   DataValueMessage,
@@ -47,7 +47,7 @@ export class RemoteDocumentSource implements BucketCallExecutor {
     const name = operation === "find" ? "QueryDocuments" : "AggregateDocuments";
     const request = requestOf(this.#namespace, bucket, args);
     const rpc = { service: "DataService", name } as const;
-    const isRepeatable = !isWritingCall({ operation, args });
+    const isRepeatable = !isDocumentWriteCall({ operation, args });
     for await (const part of this.#calls.responses(rpc, request, { isRepeatable })) {
       const { documents } = part as DocumentsPartMessage;
       yield { documents: documents.map(bufferOf), isLast: false };

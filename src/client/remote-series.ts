@@ -6,12 +6,12 @@ import { once } from "node:events";
 import type { Metadata } from "@grpc/grpc-js";
 import { isWritingQuery } from "../engine/operations/series-operations.ts";
 import { queryInterruptedError } from "../engine/series/results/query-registry.ts";
-import type { QueryEvent } from "../engine/series/results/query-result.ts";
+import type { QueryResultItem } from "../engine/series/results/query-result.ts";
 import type {
-  SeriesSource,
-  SeriesSourceStreamItem,
-  SeriesSourceQuery,
-  SeriesSourceStreamRequest,
+  SeriesBackend,
+  SeriesBackendStreamItem,
+  SeriesBackendQuery,
+  SeriesBackendStreamRequest,
 } from "../engine/series/statements/series-api.ts";
 import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
 import {
@@ -28,7 +28,7 @@ import type {
 import type { RpcClient } from "./rpc-client.ts";
 import { createResumableStream } from "./resumable-stream.ts";
 
-export function createRemoteSeriesSource(calls: RpcClient): SeriesSource {
+export function createRemoteSeriesSource(calls: RpcClient): SeriesBackend {
   return {
     write: async (given) => {
       const request = await given;
@@ -42,9 +42,9 @@ export function createRemoteSeriesSource(calls: RpcClient): SeriesSource {
 
 async function* runQuery(
   calls: RpcClient,
-  request: SeriesSourceQuery,
+  request: SeriesBackendQuery,
   signal: AbortSignal | undefined,
-): AsyncGenerator<QueryEvent, void, undefined> {
+): AsyncGenerator<QueryResultItem, void, undefined> {
   const rpc = { service: "DataService", name: "QuerySeries" } as const;
   const options = { signal, isRepeatable: !isWritingQuery(request.text, request.params) };
   try {
@@ -60,7 +60,7 @@ async function* runQuery(
  * Starts a StreamSeries call. `opened` resolves with the resume token of the stream's start. If the
  * server is too old to send one, it resolves with the token of the request, or "".
  */
-function callStream(calls: RpcClient, { token = "", ...query }: SeriesSourceStreamRequest) {
+function callStream(calls: RpcClient, { token = "", ...query }: SeriesBackendStreamRequest) {
   const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });
   const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
   // Start reading now, so that an error before the caller's first read is not lost.
@@ -79,8 +79,8 @@ function callStream(calls: RpcClient, { token = "", ...query }: SeriesSourceStre
  */
 async function openStream(
   calls: RpcClient,
-  request: SeriesSourceStreamRequest,
-): Promise<AsyncIterableIterator<SeriesSourceStreamItem, undefined>> {
+  request: SeriesBackendStreamRequest,
+): Promise<AsyncIterableIterator<SeriesBackendStreamItem, undefined>> {
   const first = callStream(calls, request);
   let token = await first.opened.catch((failure: unknown) => {
     throw convertGrpcError(failure);
@@ -94,7 +94,7 @@ async function openStream(
     );
     return call;
   };
-  const decode = (part: object): SeriesSourceStreamItem => {
+  const decode = (part: object): SeriesBackendStreamItem => {
     const item = streamItemFromMessage(part as StreamSeriesPartMessage);
     token = item.token;
     return item;

@@ -7,7 +7,7 @@ import { status } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import type { CronosError, ErrorCode } from "../base/errors.ts";
 import { wasNotRun } from "../base/outcome.ts";
-import { fieldOf } from "../engine/operations/operation.ts";
+import { readUnvalidatedField } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
 import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
 import type { FailoverChannel } from "./server-channel.ts";
@@ -43,7 +43,9 @@ export function wasRejectedWithoutEffect(
 ): boolean {
   const wasRejected = wasNotRun(error) || refusals.has(error.code);
   return (
-    wasRejected && rpc === "Call" && !String(fieldOf(request, "operation")).startsWith("events.")
+    wasRejected &&
+    rpc === "Call" &&
+    !String(readUnvalidatedField(request, "operation")).startsWith("events.")
   );
 }
 

@@ -6,7 +6,7 @@
  * through a proxy.
  */
 import type { Client } from "@grpc/grpc-js";
-import type { ShardProcess } from "../engine/parts/shard-locations.ts";
+import type { ShardProcessEndpoint } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
 import { multiplexingChannelOf } from "./envelope-channel.ts";
 
@@ -64,7 +64,7 @@ export class ShardConnectionPool {
    * Connects to the wanted processes, trying their nodes' addresses before the configured
    * addresses.
    */
-  async search(wanted: readonly ShardProcess[], shardCount: number): Promise<void> {
+  async search(wanted: readonly ShardProcessEndpoint[], shardCount: number): Promise<void> {
     const { clock, addresses } = this.#parts;
     const missing = new Map<string, string | undefined>();
     for (const { token, address } of wanted) {

@@ -2,7 +2,7 @@
  * Diagnoses faults and risky settings of a cluster's NATS servers. Each finding states its effect
  * and its remedy.
  */
-import { missingStreamsText } from "../log/jetstream/ensure-stream.ts";
+import { missingStreamsMessage } from "../log/jetstream/ensure-stream.ts";
 import { LOG_RETAINED_BYTES_MAX } from "../shard/flusher.ts";
 
 /** The state of the NATS servers as one node observes it. */
@@ -230,7 +230,9 @@ function serversCutOff({ servers }: ObservedBrokerState): BrokerDiagnostic | und
 
 function streamsLost({ streams }: ObservedBrokerState): BrokerDiagnostic | undefined {
   const names = streams.filter(({ isMissing }) => isMissing).map(({ stream }) => stream);
-  return names.length === 0 ? undefined : { kind: "streams lost", text: missingStreamsText(names) };
+  return names.length === 0
+    ? undefined
+    : { kind: "streams lost", text: missingStreamsMessage(names) };
 }
 
 function noLeader({ streams }: ObservedBrokerState): BrokerDiagnostic | undefined {

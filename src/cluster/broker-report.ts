@@ -8,7 +8,7 @@
  */
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
-import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
+import { connectFirstNatsServer } from "../log/jetstream/connect-nats.ts";
 import type { NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { redactNatsAddress } from "../log/jetstream/nats-address.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
@@ -123,7 +123,7 @@ async function askServer(
 ): Promise<BrokerServerStatus & { readonly views?: readonly ReportedStreamState[] }> {
   const address = redactNatsAddress(servers[0]);
   try {
-    const connection = await connectNatsServer(servers, options);
+    const connection = await connectFirstNatsServer(servers, options);
     const { info } = connection;
     const views = await readViews(connection).finally(() => connection.close());
     if (info === undefined) return { address, says: undefined, problem: "no response" };

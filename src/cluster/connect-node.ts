@@ -10,8 +10,8 @@ import { collectBrokerReport } from "./broker-report.ts";
 import type { BrokerConnectionOptions, BrokerReport } from "./broker-report.ts";
 import { NatsStorageMonitor } from "./broker-space.ts";
 import type { BrokerStorageMonitor } from "./broker-space.ts";
-import { connectNats } from "../log/jetstream/connect-nats.ts";
-import type { NatsTls } from "../log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../log/jetstream/connect-nats.ts";
+import type { NatsTlsOptions } from "../log/jetstream/connect-nats.ts";
 import { redactNatsAddress } from "../log/jetstream/nats-address.ts";
 import { openNatsLogStream } from "../log/jetstream/nats-log-stream.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
@@ -87,9 +87,11 @@ export async function connectNode(
 ): Promise<NodeConnection> {
   const { servers, shard, clusterName, tls, timeoutMs } = nodeOptions;
   const preference = { next: nodeOptions.localServer };
-  const connection = await connectNats(servers, nodeOptions, preference).catch((error: unknown) => {
-    throw unreachable(error, nodeOptions);
-  });
+  const connection = await connectNatsCluster(servers, nodeOptions, preference).catch(
+    (error: unknown) => {
+      throw unreachable(error, nodeOptions);
+    },
+  );
   const brokers = { isInMinority: false };
   if (servers.length > 1) {
     const choice = createNatsBrokerSwitcher(connection, nodeOptions, preference);
@@ -167,7 +169,7 @@ function unreachable(error: unknown, { servers, tls }: NodeConnectionOptions): C
  * Returns advice for a TLS error. Such errors do not say whose certificate is at fault, and may
  * appear only as a timeout.
  */
-function tlsAdvice(problem: string, { cert }: NatsTls): string {
+function tlsAdvice(problem: string, { cert }: NatsTlsOptions): string {
   if (/self.signed|unable to|local issuer/i.test(problem)) {
     return ". Pass the CA certificates of the servers with --cluster-tls-ca";
   }
@@ -189,7 +191,7 @@ function loginAdvice(problem: string): string {
  * Returns advice for a mismatch in `handshake_first`. Both sides then wait for each other, or TLS
  * receives plain text.
  */
-function handshakeAdvice(problem: string, tls: NatsTls | undefined): string {
+function handshakeAdvice(problem: string, tls: NatsTlsOptions | undefined): string {
   if (tls?.isFirst === true) {
     const isPlain = /wrong version number|packet length too long/.test(problem);
     return isPlain ? ". --cluster-tls-first needs servers with `handshake_first`" : "";

@@ -4,7 +4,7 @@
  * flush. log/jetstream/local-history.ts compares them with the stream.
  */
 import { divergedHistoryError } from "../log/jetstream/local-history.ts";
-import type { LocalHistory, RecordIdentity } from "../log/jetstream/local-history.ts";
+import type { LocalRecordHistory, RecordIdentity } from "../log/jetstream/local-history.ts";
 import type { Disk } from "../ports/disk.ts";
 import { createStateFile } from "./state-file.ts";
 import type { StateFile } from "./state-file.ts";
@@ -13,7 +13,7 @@ export function newestRecordFile(disk: Disk, directory: string): StateFile<Recor
   return createStateFile<RecordIdentity>(disk, directory, "history");
 }
 
-export class NewestRecordTracker implements LocalHistory {
+export class NewestRecordTracker implements LocalRecordHistory {
   readonly #file: StateFile<RecordIdentity>;
   readonly #stream: string;
   #newest: RecordIdentity | undefined;

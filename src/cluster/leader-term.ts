@@ -5,8 +5,8 @@
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Epoch } from "../base/ids.ts";
-import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
-import type { StreamLog } from "../log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../log/jetstream/jetstream-log.ts";
+import type { JetstreamBackedLog } from "../log/jetstream/jetstream-log.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { chooseNextLeader } from "./find-successor.ts";
@@ -44,7 +44,7 @@ export interface LeaderTermDependencies {
 
 export class LeaderTerm {
   /** The writable log, which exists only while this node is the leader. */
-  log: StreamLog | undefined;
+  log: JetstreamBackedLog | undefined;
   leader: LeaderServices | undefined;
   readonly #options: ClusterNodeOptions;
   readonly #parts: LeaderTermDependencies;
@@ -72,7 +72,7 @@ export class LeaderTerm {
     const { clock, random } = this.#options;
     const { rows, holds, members, interrupt: onEnd } = this.#parts;
     const { replica, history } = rows;
-    const log = await openStreamLog({ stream, clock, random, epoch, onEnd, history });
+    const log = await openJetstreamLog({ stream, clock, random, epoch, onEnd, history });
     this.log = log;
     // The log no longer goes back to these rows. The follower will detect that and copy them
     // again.

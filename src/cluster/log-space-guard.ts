@@ -12,7 +12,7 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
-import { loadFencedRunsFromTail } from "../log/jetstream/fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "../log/jetstream/fenced-runs.ts";
 import { appendRefusedError } from "../log/jetstream/publish-outcome.ts";
 import type { PublishOutcome, ShardStream } from "../log/jetstream/shard-stream.ts";
 import { readTail } from "../log/jetstream/stream-tail.ts";
@@ -219,7 +219,7 @@ export class LogSpaceGuard {
     if (log !== undefined) return log.trim(logIndex(before));
     // Full servers reject lease claims, so there may be no leader. Purge the stream directly.
     const tail = await readTail(stream, clock);
-    const runs = await loadFencedRunsFromTail(stream, clock, tail);
+    const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
     if (runs === undefined || tail.head === undefined) return undefined;
     const first = logIndex(Math.min(before, tail.head.record.index));
     return first > runs.first ? stream.purgeBefore(runs.sequenceOf(first)) : undefined;

@@ -4,7 +4,7 @@ import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simu
 import type { SimulatedStreamConnection } from "../../test/support/simulated-stream.ts";
 import { hasCode } from "../../test/support/test-shard.ts";
 import { epoch, logIndex } from "../base/ids.ts";
-import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../log/jetstream/jetstream-log.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import type { Log, LogRecord } from "../log/log.ts";
 import { openSegmentLog } from "../log/segments/segment-log.ts";
@@ -55,7 +55,7 @@ class Cluster {
   /** Opens the log as the next leader would. */
   open(): Promise<Log> {
     const stream = this.connect();
-    return untilSettled(clock, openStreamLog({ stream, clock, random, epoch: epoch(99) }));
+    return untilSettled(clock, openJetstreamLog({ stream, clock, random, epoch: epoch(99) }));
   }
 }
 

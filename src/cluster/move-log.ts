@@ -16,8 +16,8 @@
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { fetchMessage } from "../log/jetstream/fetch-message.ts";
-import { loadFencedRunsFromTail } from "../log/jetstream/fenced-runs.ts";
-import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
+import { loadRecordSequenceMapFromTail } from "../log/jetstream/fenced-runs.ts";
+import { openJetstreamLog } from "../log/jetstream/jetstream-log.ts";
 import { decodeRecordMessage } from "../log/jetstream/message.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { endOfLog, readTail } from "../log/jetstream/stream-tail.ts";
@@ -106,7 +106,7 @@ async function append(lease: LeaderLease, options: MoveLogOptions): Promise<void
   const { own, stream, clock, random } = options;
   const { epoch } = lease.claim;
   const begin = await logStartPosition(own);
-  const log = await openStreamLog({ stream, clock, random, epoch, begin });
+  const log = await openJetstreamLog({ stream, clock, random, epoch, begin });
   try {
     // Check again, because another node may have written to the stream since the first check.
     if (await isMoved(options)) return;
@@ -152,7 +152,7 @@ async function isMoved({ own, stream, clock }: MoveLogOptions): Promise<boolean>
   const end = endOfLog(tail);
   const next = logIndex(Math.min(end.index, own.head) + 1);
   if (end.index > own.head) {
-    const runs = await loadFencedRunsFromTail(stream, clock, tail);
+    const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
     if (runs === undefined || next < runs.first) throw otherDatabase(stream);
     const message = await fetchMessage(stream, clock, runs.sequenceOf(next));
     const { chain } = decodeRecordMessage(stream, message);

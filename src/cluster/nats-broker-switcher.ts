@@ -1,10 +1,10 @@
 /** Implements probing and switching of NATS servers for leave-broker.ts. */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
-import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
-import type { ServerPreference } from "../log/jetstream/connect-nats.ts";
+import { connectFirstNatsServer } from "../log/jetstream/connect-nats.ts";
+import type { PreferredNatsServer } from "../log/jetstream/connect-nats.ts";
 import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
-import { hostAndPort } from "../log/jetstream/nats-address.ts";
+import { natsHostAndPort } from "../log/jetstream/nats-address.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import type { BrokerConnectionOptions } from "./broker-report.ts";
@@ -15,7 +15,7 @@ import { hasQuorum } from "./stream-views.ts";
 export function createNatsBrokerSwitcher(
   connection: NatsConnection,
   options: BrokerConnectionOptions,
-  preference: ServerPreference,
+  preference: PreferredNatsServer,
 ): BrokerSwitcher {
   const { servers, shard, timeoutMs: timeout = NATS_REQUEST_TIMEOUT_MS } = options;
   const answersOver = async (over: NatsConnection): Promise<boolean> => {
@@ -27,11 +27,13 @@ export function createNatsBrokerSwitcher(
     }
   };
   return {
-    servers: servers.map(hostAndPort),
+    servers: servers.map(natsHostAndPort),
     current: () => (connection.isClosed() ? undefined : connection.getServer()),
     answers: () => answersOver(connection),
     async probe(server) {
-      const other = await connectNatsServer([server, ...servers], options).catch(() => undefined);
+      const other = await connectFirstNatsServer([server, ...servers], options).catch(
+        () => undefined,
+      );
       if (other === undefined) return "unreachable";
       return (await answersOver(other).finally(() => other.close())) ? "answers" : "connects";
     },

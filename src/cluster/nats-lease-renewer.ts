@@ -1,5 +1,5 @@
 /** The connection over which a StallWatchdog renews the lease. */
-import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
+import { connectFirstNatsServer } from "../log/jetstream/connect-nats.ts";
 import type { NatsCredentials, NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStreamSettings } from "../log/jetstream/stream-config.ts";
@@ -25,7 +25,7 @@ export async function connectLeaseRenewer(
 ): Promise<LeaseRenewerConnection> {
   const { servers, login, news } = options;
   const credentials = login && (() => login);
-  const connection = await connectNatsServer(servers, { ...options, credentials });
+  const connection = await connectFirstNatsServer(servers, { ...options, credentials });
   const publishHeartbeats = (): void => {
     for (const { subject, data } of news) connection.publish(subject, data);
   };

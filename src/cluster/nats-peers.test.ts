@@ -5,7 +5,7 @@ import { openNatsAccount } from "../../test/support/nats-account.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { hasCode } from "../../test/support/test-shard.ts";
 import { until } from "../../test/support/until.ts";
-import { connectNats } from "../log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../log/jetstream/connect-nats.ts";
 import { NatsPeerMessaging } from "./nats-peers.ts";
 
 test("NatsPeerMessaging broadcasts to all nodes and sends requests to one", async (t) => {
@@ -15,7 +15,7 @@ test("NatsPeerMessaging broadcasts to all nodes and sends requests to one", asyn
   t.after(() => cluster.stop());
   const nodes = await Promise.all(
     ["a", "b", "c"].map(async (node) => {
-      const connection = await connectNats(cluster.addresses, longTimeoutOptions);
+      const connection = await connectNatsCluster(cluster.addresses, longTimeoutOptions);
       t.after(() => connection.close());
       const peers = new NatsPeerMessaging(connection, { shard: "s", node, timeoutMs: 3_000 });
       const heard: string[] = [];

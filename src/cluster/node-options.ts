@@ -1,6 +1,6 @@
 /** The options of a ClusterNode. */
 import type { CronosError } from "../base/errors.ts";
-import type { LocalHistory, RecordIdentity } from "../log/jetstream/local-history.ts";
+import type { LocalRecordHistory, RecordIdentity } from "../log/jetstream/local-history.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -62,7 +62,7 @@ export interface ClusterNodeOptions {
   /** Starts a server on the follower's rows. Closing that server does not delay a takeover. */
   readonly follow?: (rows: FollowerRows) => Promise<LeaderServices>;
   /** Receives the replica at a clean shutdown, so that it can be saved for the next start. */
-  readonly onRowsLeft?: (replica: Replica, history: LocalHistory) => Promise<void>;
+  readonly onRowsLeft?: (replica: Replica, history: LocalRecordHistory) => Promise<void>;
   readonly onRole?: (role: NodeRole) => void;
   /** Called when a leader stops serving because its lease has expired, and when it resumes. */
   readonly onPause?: (isPaused: boolean) => void;

@@ -2,7 +2,7 @@
 import { JetStreamApiCodes, JetStreamApiError, jetstreamManager } from "@nats-io/jetstream";
 import type { StreamAPI } from "@nats-io/jetstream";
 import { CronosError } from "../base/errors.ts";
-import { connectNats } from "../log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../log/jetstream/connect-nats.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import type { NodeConnectionOptions } from "./connect-node.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
@@ -18,7 +18,7 @@ export async function removeClusterNatsStreams(
   connectionOptions: NodeConnectionOptions,
   isDryRun: boolean,
 ): Promise<string[]> {
-  const connection = await connectNats(connectionOptions.servers, connectionOptions);
+  const connection = await connectNatsCluster(connectionOptions.servers, connectionOptions);
   try {
     // `checkAPI` would require a permission that nodes do not otherwise need.
     const options = { timeout: REQUEST_MS, checkAPI: false };

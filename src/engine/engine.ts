@@ -14,9 +14,9 @@ import type { NamespaceEventsApi } from "./events/events-service.ts";
 import type { AsyncTransact } from "./library/async-transaction.ts";
 import type { EmbeddedDatabase } from "./library/checked-database.ts";
 import { AsyncTransactionRunner } from "./library/running-transactions.ts";
-import type { SeriesAccess } from "./operations/series-access.ts";
-import type { SeriesApiKeys } from "./series/access/series-keys.ts";
-import type { SeriesUsers } from "./series/access/series-users.ts";
+import type { SeriesAccessControl } from "./operations/series-access.ts";
+import type { SeriesApiKeyStore } from "./series/access/series-keys.ts";
+import type { SeriesUserManager } from "./series/access/series-users.ts";
 import type { UserStore } from "./auth/users.ts";
 import type { AdminService } from "./admin/admin-service.ts";
 import type {
@@ -46,13 +46,13 @@ import type { KeyspaceEventPublisher } from "./keys/keyspace-events.ts";
 import type { NamespacesService } from "./keys/namespaces-service.ts";
 import type { PubSub } from "./keys/pubsub.ts";
 import { globalNamespace } from "./common/session-namespace.ts";
-import type { LuaScripts } from "./scripts/scripts.ts";
+import type { LuaScriptService } from "./scripts/scripts.ts";
 import type { Session } from "./sessions/session.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
-import { localSeriesSource } from "./series/statements/local-series.ts";
+import { createLocalSeriesBackend } from "./series/statements/local-series.ts";
 import { createSeriesApi } from "./series/statements/series-api.ts";
 import type { SeriesApi } from "./series/statements/series-api.ts";
-import type { SeriesTasks } from "./series/standing/series-tasks.ts";
+import type { SeriesTaskManager } from "./series/standing/series-tasks.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
 import type { SeriesWriteService } from "./series/results/write-service.ts";
 import type { EngineSettings } from "./common/settings.ts";
@@ -62,9 +62,9 @@ import type { ZMapApi } from "./keys/zmap-api.ts";
 import { createNamespaceZMapApi } from "./library/namespace-zmap.ts";
 import type { MonitorService } from "./monitor/monitors.ts";
 import type { LimitEnforcer } from "./limits/limits.ts";
-import type { Webhooks } from "./webhooks/webhooks.ts";
-import { shardStatistics } from "./parts/shard-statistics.ts";
-import type { OtherShards } from "./parts/other-shards.ts";
+import type { WebhookManager } from "./webhooks/webhooks.ts";
+import { collectShardStatistics } from "./parts/shard-statistics.ts";
+import type { CrossShardServices } from "./parts/other-shards.ts";
 import { EngineServices } from "./parts/engine-services.ts";
 import { openFollowerShard, startShard } from "./parts/start-shard.ts";
 import type { StartedShard } from "./parts/start-shard.ts";
@@ -82,20 +82,20 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly admin: AdminService;
   /** The user accounts and their permissions. */
   readonly users: UserStore;
-  readonly scripts: LuaScripts;
+  readonly scripts: LuaScriptService;
   readonly pubsub: PubSub;
   /** Publishes notifications when the keys model reports a change. */
   readonly keyspaceEvents: KeyspaceEventPublisher;
   /** The state shared by the time-series services. */
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
-  readonly seriesUsers: SeriesUsers;
-  readonly seriesKeys: SeriesApiKeys;
+  readonly seriesUsers: SeriesUserManager;
+  readonly seriesKeys: SeriesApiKeyStore;
   /** Checks permissions on time series. */
-  readonly seriesAccess: SeriesAccess;
+  readonly seriesAccess: SeriesAccessControl;
   readonly queries: QueryService;
   /** Runs the continuous queries, streams, subscriptions and bindings of time series. */
-  readonly seriesWork: SeriesTasks;
+  readonly seriesWork: SeriesTaskManager;
   /** The document service, which callers use through a session. */
   readonly documents: DocumentService;
   /** Runs the bindings that turn a topic's events into document writes. */
@@ -103,12 +103,12 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   /** Provides backlogs, event searches and bulk tasks for operators. */
   readonly monitors: MonitorService;
   /** Posts the events of webhook groups to their URLs, once a server has started it. */
-  readonly webhooks: Webhooks;
+  readonly webhooks: WebhookManager;
   /** Enforces the rate limits and quotas of users, API keys, namespaces and databases. */
   readonly limits: LimitEnforcer;
   commandItemsMax: number;
   /** Routes calls to other shards. It is set only while this engine is one of several shards. */
-  shards: OtherShards | undefined;
+  shards: CrossShardServices | undefined;
   /**
    * Closes the network listeners that open() started for its `listen` option. It runs after event
    * handlers have finished, because they may depend on remote clients.
@@ -313,7 +313,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.#transactor.checkOutside();
     const { seriesWrites: writes, queries, seriesWork } = this;
     return createSeriesApi(
-      localSeriesSource({ writes, queries, streams: seriesWork.streams }),
+      createLocalSeriesBackend({ writes, queries, streams: seriesWork.streams }),
       database,
     );
   }
@@ -381,7 +381,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   async stats(): Promise<EngineStats> {
-    const own = await shardStatistics(this.#shard, this.#parts);
+    const own = await collectShardStatistics(this.#shard, this.#parts);
     const events = (await this.shards?.topics.counts()) ?? this.#services.events.counts();
     const models = { ...events, ...(await this.documents.countsOfAllShards()) };
     return { ...models, ...own, ...this.seriesWork.statistics() };

@@ -3,19 +3,19 @@
  * a change of points affects.
  */
 import type { SelectStatement } from "./ast.ts";
-import { MemoryScope } from "./memory-account.ts";
+import { ScopedMemoryAccount } from "./memory-account.ts";
 import type { GroupNameAndTags, SelectContext } from "./result.ts";
 import type { Tags } from "./select-data.ts";
 import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { TimeWindow } from "./select/compile/windows.ts";
-import { Pacer } from "./select/plan/pacer.ts";
-import { tagValue } from "./select/plan/points.ts";
+import { EventLoopPacer } from "./select/plan/pacer.ts";
+import { findTagValue } from "./select/plan/points.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
-import type { SelectRun } from "./select/run/run-select.ts";
+import type { SelectExecution } from "./select/run/run-select.ts";
 import { enclosingWindow } from "./select/run/timeline.ts";
 
 /** The windows that a change of points affects in each group of a SELECT. */
-export interface AffectedWindows {
+export interface WindowsAffectedByChange {
   readonly spans: readonly TimeWindow[];
   /**
    * Returns the affected time span of the group with these tags, if any. Only GROUP BY tags are
@@ -29,7 +29,7 @@ export function listResultGroups(
   statement: SelectStatement,
   context: SelectContext,
 ): Promise<GroupNameAndTags[]> {
-  return survey(statement, context, async ({ outermost, pacer }) => {
+  return withPreparedSelect(statement, context, async ({ outermost, pacer }) => {
     const groups = await pacer.run(outermost.planGroups());
     return Array.from(groups, ({ name, tags }) => ({ name, tags }));
   });
@@ -43,11 +43,11 @@ export function findAffectedWindows(
   statement: SelectStatement,
   context: SelectContext,
   changed: { readonly span: TimeWindow; readonly groups: readonly GroupNameAndTags[] },
-): Promise<AffectedWindows> {
-  return survey(statement, context, async ({ outermost, runs, pacer }) => {
+): Promise<WindowsAffectedByChange> {
+  return withPreparedSelect(statement, context, async ({ outermost, runs, pacer }) => {
     const { dimensions } = outermost.plan;
     const keyOf = (tags: Tags): string => {
-      return JSON.stringify(dimensions.map((name) => tagValue(tags, name) ?? ""));
+      return JSON.stringify(dimensions.map((name) => findTagValue(tags, name) ?? ""));
     };
     let spans = new Map(changed.groups.map(({ tags }) => [keyOf(tags), changed.span]));
     // Widen the affected time spans from the innermost subquery outward: rows that change in a
@@ -71,26 +71,26 @@ export function findAffectedWindows(
 }
 
 interface Prepared {
-  readonly outermost: SelectRun;
+  readonly outermost: SelectExecution;
   /** The runs of the query and all its subqueries, innermost first. */
-  readonly runs: readonly SelectRun[];
-  readonly pacer: Pacer;
+  readonly runs: readonly SelectExecution[];
+  readonly pacer: EventLoopPacer;
 }
 
-async function survey<T>(
+async function withPreparedSelect<T>(
   statement: SelectStatement,
   given: SelectContext,
-  look: (prepared: Prepared) => Promise<T>,
+  inspect: (prepared: Prepared) => Promise<T>,
 ): Promise<T> {
-  const memory = new MemoryScope(given.memory);
+  const memory = new ScopedMemoryAccount(given.memory);
   const context = { ...given, memory };
-  const pacer = new Pacer(context);
-  const runs: SelectRun[] = [];
+  const pacer = new EventLoopPacer(context);
+  const runs: SelectExecution[] = [];
   try {
-    const onPrepared = (run: SelectRun): void => void runs.push(run);
+    const onPrepared = (run: SelectExecution): void => void runs.push(run);
     const settings = { context, pacer, countPoints: () => {}, onPrepared };
     const outermost = prepareSelect(compileSelectInContext(statement, context), settings, []);
-    return await look({ outermost, runs, pacer });
+    return await inspect({ outermost, runs, pacer });
   } finally {
     memory.end();
   }

@@ -16,16 +16,18 @@ export type QueryParameters = Readonly<Record<string, unknown>>;
 /**
  * The token that replaces a parameter. An invalid value gives BOUNDPARAM with an error in `text`.
  */
-export interface BoundValue {
+export interface BoundParameterToken {
   readonly kind: TokenKind;
   readonly text: string;
 }
 
-export function bindParameters(parameters: QueryParameters): ReadonlyMap<string, BoundValue> {
+export function bindParameters(
+  parameters: QueryParameters,
+): ReadonlyMap<string, BoundParameterToken> {
   return new Map(Object.entries(parameters).map(([name, value]) => [name, bound(value)]));
 }
 
-function bound(value: unknown): BoundValue {
+function bound(value: unknown): BoundParameterToken {
   if (typeof value === "string") return { kind: "STRING", text: value };
   if (typeof value === "bigint") return { kind: "INTEGER", text: String(value) };
   if (typeof value === "number") return numberValue(value);
@@ -37,7 +39,7 @@ function bound(value: unknown): BoundValue {
   return fault(`unable to bind parameter with type ${type}`);
 }
 
-function boundObject(entries: readonly (readonly [string, unknown])[]): BoundValue {
+function boundObject(entries: readonly (readonly [string, unknown])[]): BoundParameterToken {
   const [entry] = entries;
   if (entry === undefined || entries.length !== 1) {
     return fault("bound object parameter value must have exactly one entry");
@@ -64,26 +66,26 @@ function boundObject(entries: readonly (readonly [string, unknown])[]): BoundVal
   }
 }
 
-function textValue(kind: TokenKind, value: unknown, what: string): BoundValue {
+function textValue(kind: TokenKind, value: unknown, what: string): BoundParameterToken {
   return typeof value === "string"
     ? { kind, text: value }
     : fault(`${what} must be a string value`);
 }
 
-function floatValue(value: unknown): BoundValue {
+function floatValue(value: unknown): BoundParameterToken {
   if (typeof value !== "number" && typeof value !== "bigint") {
     return fault("number literal must be a float value");
   }
   return { kind: "NUMBER", text: formatWithoutExponent(Number(value)) };
 }
 
-function integerValue(value: unknown): BoundValue {
+function integerValue(value: unknown): BoundParameterToken {
   const isWhole = typeof value === "bigint" || Number.isSafeInteger(value);
   if (!isWhole) return fault("integer literal must be an integer value");
   return { kind: "INTEGER", text: String(value) };
 }
 
-function durationValue(value: unknown): BoundValue {
+function durationValue(value: unknown): BoundParameterToken {
   if (typeof value === "string") return { kind: "DURATIONVAL", text: value };
   if (typeof value === "bigint" || (typeof value === "number" && Number.isSafeInteger(value))) {
     return { kind: "DURATIONVAL", text: formatDuration(BigInt(value)) };
@@ -91,11 +93,11 @@ function durationValue(value: unknown): BoundValue {
   return fault("duration literal must be a string or integer value");
 }
 
-function numberValue(value: number): BoundValue {
+function numberValue(value: number): BoundParameterToken {
   if (Number.isSafeInteger(value)) return { kind: "INTEGER", text: String(value) };
   return { kind: "NUMBER", text: formatWithoutExponent(value) };
 }
 
-function fault(text: string): BoundValue {
+function fault(text: string): BoundParameterToken {
   return { kind: "BOUNDPARAM", text };
 }

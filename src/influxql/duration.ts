@@ -20,12 +20,12 @@ const units: readonly (readonly [string, bigint])[] = [
 const unitSizes: ReadonlyMap<string, bigint> = new Map([...units, ["µ", 1000n]]);
 
 /**
- * Parses a duration into nanoseconds. Errors match InfluxDB 1.x and end with `place`, such as " at
- * line 1, char 9".
+ * Parses a duration into nanoseconds. Errors match InfluxDB 1.x and end with `positionText`, such
+ * as " at line 1, char 9".
  */
-export function parseDuration(text: string, place = ""): bigint {
+export function parseDuration(text: string, positionText = ""): bigint {
   if (!/^-?(?:\d+(?:ns|ms|[uµmshdw]))+$/u.test(text)) {
-    throw new ParseError(`invalid duration${place}`);
+    throw new ParseError(`invalid duration${positionText}`);
   }
   let total = 0n;
   let last = "";
@@ -33,7 +33,7 @@ export function parseDuration(text: string, place = ""): bigint {
   for (let found = parts.exec(text); found !== null; found = parts.exec(text)) {
     const { 0: part, 1: digits, 2: unit } = found;
     const count = BigInt(digits ?? "0");
-    if (count > INT64_MAX) throw new ParseError(`invalid duration${place}`);
+    if (count > INT64_MAX) throw new ParseError(`invalid duration${positionText}`);
     // The total wraps at 64 bits as in InfluxDB 1.x, which also fails to notice a double overflow.
     total = BigInt.asIntN(64, total + count * (unitSizes.get(unit ?? "") ?? 0n));
     last = part.replace(/^0+(?=\d)/, "");
@@ -41,7 +41,7 @@ export function parseDuration(text: string, place = ""): bigint {
   const isNegative = text.startsWith("-");
   if (total < 0n && !isNegative) {
     const message = `overflowed duration ${last}: choose a smaller duration or INF`;
-    throw new ParseError(`${message}${place}`);
+    throw new ParseError(`${message}${positionText}`);
   }
   return isNegative ? -total : total;
 }

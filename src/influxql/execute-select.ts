@@ -4,13 +4,13 @@
  * only its data is in memory.
  */
 import type { SelectStatement } from "./ast.ts";
-import { MemoryScope } from "./memory-account.ts";
-import type { SelectContext, SeriesChunk, Value } from "./result.ts";
+import { ScopedMemoryAccount } from "./memory-account.ts";
+import type { SelectContext, SeriesChunk, CellValue } from "./result.ts";
 import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { ResultGroup } from "./select/plan/groups.ts";
-import { Pacer } from "./select/plan/pacer.ts";
+import { EventLoopPacer } from "./select/plan/pacer.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
-import type { SelectRunSettings, SelectRun } from "./select/run/run-select.ts";
+import type { SelectExecutionSettings, SelectExecution } from "./select/run/run-select.ts";
 import { createPointLimitCounter } from "./select/run/run-select.ts";
 
 /**
@@ -23,11 +23,11 @@ export async function* executeSelect(
 ): AsyncGenerator<SeriesChunk> {
   const compiled = compileSelectInContext(statement, given);
   const warnings = new Set<string>();
-  const memory = new MemoryScope(given.memory);
+  const memory = new ScopedMemoryAccount(given.memory);
   const context = { ...given, memory, warn: (message: string) => warnings.add(message) };
-  const settings: SelectRunSettings = {
+  const settings: SelectExecutionSettings = {
     context,
-    pacer: new Pacer(context),
+    pacer: new EventLoopPacer(context),
     countPoints: createPointLimitCounter(context.limits.pointsMax),
   };
   const { seamless, limits } = context;
@@ -40,7 +40,7 @@ export async function* executeSelect(
         if (settings.pacer.isDue()) await settings.pacer.pause();
         continue;
       }
-      let kept: (readonly Value[])[] = [];
+      let kept: (readonly CellValue[])[] = [];
       for await (const rows of run.rows(group, wanted)) {
         for (const row of rows) {
           if (kept.length === limits.chunkRows) {
@@ -62,7 +62,7 @@ export async function* executeSelect(
 }
 
 function chunkOf(
-  { plan }: SelectRun,
+  { plan }: SelectExecution,
   { name, tags }: ResultGroup,
   { rows, isPartial }: Pick<SeriesChunk, "rows" | "isPartial">,
 ): SeriesChunk {

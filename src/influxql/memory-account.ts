@@ -10,30 +10,30 @@ export interface MemoryAccount {
 }
 
 /** A memory account that enforces no limit. */
-export const unlimitedMemory: MemoryAccount = { hold: () => {}, release: () => {} };
+export const unlimitedMemoryAccount: MemoryAccount = { hold: () => {}, release: () => {} };
 
 /**
  * Tracks the memory of one phase of a query, so that end() can release all of it at once. Later
  * calls, such as those from nested scopes, are ignored.
  */
-export class MemoryScope implements MemoryAccount {
-  readonly #whole: MemoryAccount;
+export class ScopedMemoryAccount implements MemoryAccount {
+  readonly #parent: MemoryAccount;
   #bytes = 0;
   #isOver = false;
 
   constructor(whole: MemoryAccount) {
-    this.#whole = whole;
+    this.#parent = whole;
   }
 
   hold(bytes: number): void {
     if (this.#isOver) return;
-    this.#whole.hold(bytes);
+    this.#parent.hold(bytes);
     this.#bytes += bytes;
   }
 
   release(bytes: number): void {
     if (this.#isOver) return;
-    this.#whole.release(bytes);
+    this.#parent.release(bytes);
     this.#bytes -= bytes;
   }
 

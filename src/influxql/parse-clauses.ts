@@ -16,11 +16,11 @@ import type { TokenCursor } from "./token-cursor.ts";
 
 const INT32_MAX = 2_147_483_647;
 
-export function parseCondition(cursor: TokenCursor): Expression | undefined {
+export function parseWhereClause(cursor: TokenCursor): Expression | undefined {
   return cursor.accept("WHERE") ? parseExpression(cursor) : undefined;
 }
 
-export function parseDimensions(cursor: TokenCursor): Expression[] {
+export function parseGroupByClause(cursor: TokenCursor): Expression[] {
   if (!cursor.accept("GROUP")) return [];
   cursor.expect("BY");
   const dimensions: Expression[] = [];
@@ -68,7 +68,7 @@ function parseSortField(cursor: TokenCursor): SortField {
 }
 
 /** Parses an optional clause such as LIMIT n. Returns 0 if it is absent. */
-export function parseCountClause(cursor: TokenCursor, keyword: Keyword): number {
+export function parseLimitOrOffsetClause(cursor: TokenCursor, keyword: Keyword): number {
   if (!cursor.accept(keyword)) return 0;
   const token = cursor.next();
   if (token.kind !== "INTEGER") throw cursor.unexpected(token, "integer");
@@ -141,7 +141,7 @@ export function parseFiniteDuration(cursor: TokenCursor): bigint {
 }
 
 /** Parses a replication factor, which must be at least 1. */
-export function parseReplication(cursor: TokenCursor): number {
+export function parseReplicationFactor(cursor: TokenCursor): number {
   const token = cursor.next();
   if (token.kind !== "INTEGER") throw cursor.unexpected(token, "integer");
   const value = BigInt(token.text);
@@ -156,7 +156,7 @@ export function parseReplication(cursor: TokenCursor): number {
 }
 
 /** Parses an unsigned 64-bit id. */
-export function parseId(cursor: TokenCursor): bigint {
+export function parseNumericId(cursor: TokenCursor): bigint {
   const token = cursor.next();
   if (token.kind !== "INTEGER") throw cursor.unexpected(token, "integer");
   const value = BigInt(token.text);

@@ -8,9 +8,9 @@ import type {
 } from "./ast.ts";
 import { formatDuration } from "./duration.ts";
 import {
-  parseCondition,
+  parseWhereClause,
   parseFiniteDuration,
-  parseReplication,
+  parseReplicationFactor,
   parseDurationOrInf,
   parsePassword,
   parseStringLiterals,
@@ -20,7 +20,7 @@ import { parseName, parseNames, parseRegex, parseDottedNames } from "./parse-exp
 import { parseSelect } from "./parse-select.ts";
 import { isContextualKeyword } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
-import { anyExpression } from "./walk.ts";
+import { someSubexpression } from "./walk.ts";
 
 /** Reads a CREATE statement after its first word. */
 export function parseCreate(cursor: TokenCursor): CreateStatement {
@@ -55,7 +55,7 @@ function parseCreateDatabase(cursor: TokenCursor): CreateStatement {
   cursor.back();
   const parts: PolicyClauses = {
     durationNs: cursor.accept("DURATION") ? parseDurationOrInf(cursor) : undefined,
-    replication: cursor.accept("REPLICATION") ? parseReplication(cursor) : undefined,
+    replication: cursor.accept("REPLICATION") ? parseReplicationFactor(cursor) : undefined,
     shardDurationNs: parseShardDuration(cursor),
   };
   const policyName = cursor.accept("NAME") ? parseName(cursor) : "";
@@ -78,7 +78,7 @@ function parseCreatePolicy(cursor: TokenCursor): CreateStatement {
   cursor.expect("DURATION");
   const durationNs = parseDurationOrInf(cursor);
   cursor.expect("REPLICATION");
-  const replication = parseReplication(cursor);
+  const replication = parseReplicationFactor(cursor);
   const shardDurationNs = parseFiniteShardDuration(cursor) ?? 0n;
   const isDefault = cursor.accept("DEFAULT");
   return {
@@ -117,7 +117,7 @@ function parseCreateUser(cursor: TokenCursor): CreateStatement {
 }
 
 /** Parses `database.policy`. No whitespace may precede the dot. */
-export function parsePolicyPath(cursor: TokenCursor): { database: string; policy: string } {
+export function parseDatabaseAndPolicy(cursor: TokenCursor): { database: string; policy: string } {
   const database = parseName(cursor);
   const dot = cursor.scan();
   if (dot.kind !== ".") throw cursor.unexpected(dot, ".");
@@ -127,12 +127,12 @@ export function parsePolicyPath(cursor: TokenCursor): { database: string; policy
 function parseCreateSubscription(cursor: TokenCursor): CreateStatement {
   const name = parseName(cursor);
   cursor.expect("ON");
-  const path = parsePolicyPath(cursor);
+  const path = parseDatabaseAndPolicy(cursor);
   cursor.expect("DESTINATIONS");
   const mode = cursor.next();
   if (mode.kind !== "ALL" && mode.kind !== "ANY") throw cursor.unexpected(mode, "ALL", "ANY");
   const destinations = parseStringLiterals(cursor);
-  const condition: Expression | undefined = parseCondition(cursor);
+  const condition: Expression | undefined = parseWhereClause(cursor);
   return { kind: "create subscription", name, ...path, mode: mode.kind, destinations, condition };
 }
 
@@ -221,7 +221,7 @@ function parseBackfill(cursor: TokenCursor): bigint | "all" | undefined {
 
 function isAggregating(select: SelectStatement): boolean {
   return select.fields.some(({ expression }) =>
-    anyExpression(expression, (part) => part.kind === "call"),
+    someSubexpression(expression, (part) => part.kind === "call"),
   );
 }
 

@@ -3,9 +3,9 @@ import { findTimeZone } from "../base/time-zone.ts";
 import type { Expression, Field, Fill, SelectStatement, IntoTarget } from "./ast.ts";
 import {
   acceptComma,
-  parseCondition,
-  parseCountClause,
-  parseDimensions,
+  parseWhereClause,
+  parseLimitOrOffsetClause,
+  parseGroupByClause,
   parseOrderBy,
 } from "./parse-clauses.ts";
 import { ParseError } from "./parse-error.ts";
@@ -21,7 +21,7 @@ import { printExpression } from "./print-expression.ts";
 import { selectedColumnName } from "./select/compile/column-names.ts";
 import { isContextualKeyword } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
-import { anyExpression } from "./walk.ts";
+import { someSubexpression } from "./walk.ts";
 
 /** Reads a SELECT after its first word. */
 export function parseSelect(cursor: TokenCursor, isTargetRequired = false): SelectStatement {
@@ -29,10 +29,10 @@ export function parseSelect(cursor: TokenCursor, isTargetRequired = false): Sele
   const into = parseTarget(cursor, isTargetRequired);
   cursor.expect("FROM");
   const sources = parseSources(cursor, (inner) => parseSelect(inner));
-  const condition = parseCondition(cursor);
-  const dimensions = parseDimensions(cursor);
+  const condition = parseWhereClause(cursor);
+  const dimensions = parseGroupByClause(cursor);
   // Accept HAVING only if a field has a function call, because it filters computed rows.
-  const mayHave = fields.some(({ expression }) => anyExpression(expression, isCall));
+  const mayHave = fields.some(({ expression }) => someSubexpression(expression, isCall));
   const early = mayHave ? parseHaving(cursor) : undefined;
   const fill = parseFill(cursor);
   const having = early ?? (mayHave ? parseHaving(cursor) : undefined);
@@ -55,10 +55,10 @@ export function parseSelect(cursor: TokenCursor, isTargetRequired = false): Sele
     having,
     fill,
     orderBy,
-    limit: parseCountClause(cursor, "LIMIT"),
-    offset: parseCountClause(cursor, "OFFSET"),
-    slimit: parseCountClause(cursor, "SLIMIT"),
-    soffset: parseCountClause(cursor, "SOFFSET"),
+    limit: parseLimitOrOffsetClause(cursor, "LIMIT"),
+    offset: parseLimitOrOffsetClause(cursor, "OFFSET"),
+    slimit: parseLimitOrOffsetClause(cursor, "SLIMIT"),
+    soffset: parseLimitOrOffsetClause(cursor, "SOFFSET"),
     timeZone: parseTimeZone(cursor),
   };
 }
@@ -76,7 +76,7 @@ function mayOrderBy(
   if (name.toLowerCase() === "time") return true;
   const isMany = ({ kind }: Expression): boolean => kind === "wildcard" || kind === "regex";
   const isColumn = fields.some(
-    (field) => selectedColumnName(field) === name || anyExpression(field.expression, isMany),
+    (field) => selectedColumnName(field) === name || someSubexpression(field.expression, isMany),
   );
   const isTag = dimensions.some(
     (part) => isMany(part) || (part.kind === "reference" && part.name === name),
@@ -103,15 +103,15 @@ function parseFieldExpression(cursor: TokenCursor): Expression {
   const expression = parseExpression(cursor);
   const operator = conditionOperator(expression);
   if (operator === undefined) return expression;
-  const place = cursor.positionOf(first);
-  const message = `invalid operator ${operator} in SELECT clause at ${place}`;
+  const position = cursor.positionOf(first);
+  const message = `invalid operator ${operator} in SELECT clause at ${position}`;
   throw new ParseError(`${message}; operator is intended for WHERE clause`);
 }
 
 /** Returns the first comparison or logical operator in an expression, if there is one. */
 function conditionOperator(expression: Expression): string | undefined {
   let found: string | undefined;
-  anyExpression(expression, (part) => {
+  someSubexpression(expression, (part) => {
     if (part.kind === "binary" && conditionOperators.has(part.operator)) found = part.operator;
     else if (part.kind === "not" || part.kind === "in" || part.kind === "between") {
       found = part.kind.toUpperCase();

@@ -1,9 +1,9 @@
 /** Parses the SHOW statements. */
 import type { Expression, Measurement, ShowClauses, ShowStatement, SortField } from "./ast.ts";
 import {
-  parseCondition,
-  parseCountClause,
-  parseDimensions,
+  parseWhereClause,
+  parseLimitOrOffsetClause,
+  parseGroupByClause,
   parseOnDatabase,
   parseOrderBy,
   parseTagKeyFilter,
@@ -103,10 +103,10 @@ function parseShowParts(cursor: TokenCursor): ShowClauses {
 /** Parses the trailing WHERE, ORDER BY, LIMIT and OFFSET clauses. */
 function parseShowTail(cursor: TokenCursor): Omit<ShowClauses, "database" | "sources"> {
   return {
-    condition: parseCondition(cursor),
+    condition: parseWhereClause(cursor),
     orderBy: parseTimeOrder(cursor),
-    limit: parseCountClause(cursor, "LIMIT"),
-    offset: parseCountClause(cursor, "OFFSET"),
+    limit: parseLimitOrOffsetClause(cursor, "LIMIT"),
+    offset: parseLimitOrOffsetClause(cursor, "OFFSET"),
   };
 }
 
@@ -149,8 +149,8 @@ function parseShowTagKeys(cursor: TokenCursor): ShowStatement {
   const sources = parseFrom(cursor);
   const filter = cursor.peek().kind === "WITH" ? parseTagKeyFilter(cursor) : undefined;
   const tail = parseShowTail(cursor);
-  const slimit = parseCountClause(cursor, "SLIMIT");
-  const soffset = parseCountClause(cursor, "SOFFSET");
+  const slimit = parseLimitOrOffsetClause(cursor, "SLIMIT");
+  const soffset = parseLimitOrOffsetClause(cursor, "SOFFSET");
   return { kind: "show tag keys", database, sources, filter, ...tail, slimit, soffset };
 }
 
@@ -177,8 +177,8 @@ function parseShowField(cursor: TokenCursor): ShowStatement {
     sources: parseFrom(cursor),
     condition: undefined,
     orderBy: parseTimeOrder(cursor),
-    limit: parseCountClause(cursor, "LIMIT"),
-    offset: parseCountClause(cursor, "OFFSET"),
+    limit: parseLimitOrOffsetClause(cursor, "LIMIT"),
+    offset: parseLimitOrOffsetClause(cursor, "OFFSET"),
   };
 }
 
@@ -201,8 +201,8 @@ function parseCardinalityParts(
   const database = parseOnDatabase(cursor);
   const sources = parseFrom(cursor);
   const filter = of === "tag values" ? parseTagKeyFilter(cursor) : undefined;
-  const condition: Expression | undefined = parseCondition(cursor);
-  const dimensions = parseDimensions(cursor);
+  const condition: Expression | undefined = parseWhereClause(cursor);
+  const dimensions = parseGroupByClause(cursor);
   return {
     kind: "show cardinality",
     of,
@@ -213,7 +213,7 @@ function parseCardinalityParts(
     condition,
     dimensions,
     orderBy: [],
-    limit: parseCountClause(cursor, "LIMIT"),
-    offset: parseCountClause(cursor, "OFFSET"),
+    limit: parseLimitOrOffsetClause(cursor, "LIMIT"),
+    offset: parseLimitOrOffsetClause(cursor, "OFFSET"),
   };
 }

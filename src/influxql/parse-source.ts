@@ -17,10 +17,10 @@ import type { Token } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
 /** A callback that parses a subquery after its SELECT keyword. */
-export type ParseSubquery = (cursor: TokenCursor) => SelectStatement;
+export type SubqueryParser = (cursor: TokenCursor) => SelectStatement;
 
 /** Parses the sources of a SELECT. */
-export function parseSources(cursor: TokenCursor, parseSubquery: ParseSubquery): Source[] {
+export function parseSources(cursor: TokenCursor, parseSubquery: SubqueryParser): Source[] {
   const sources: Source[] = [];
   do sources.push(parseJoined(cursor, parseSubquery));
   while (cursor.accept(","));
@@ -55,16 +55,16 @@ function measurement(segments: readonly string[], regex: Measurement["regex"]): 
   return { kind: "measurement", database, policy, name, regex, alias: "" };
 }
 
-function parseJoined(cursor: TokenCursor, parseSubquery: ParseSubquery): Source {
+function parseJoined(cursor: TokenCursor, parseSubquery: SubqueryParser): Source {
   const first = parseSource(cursor, parseSubquery);
-  const place = cursor.peek();
+  const nextToken = cursor.peek();
   let left = parseAlias(cursor, first);
   for (;;) {
     const type = acceptJoin(cursor);
     if (type === undefined) {
       // Reject an alias outside a join or merge, as InfluxDB 1.x does.
-      if (place.kind === "AS" && left.kind !== "join" && left.kind !== "merge") {
-        throw cursor.unexpected(place, ";");
+      if (nextToken.kind === "AS" && left.kind !== "join" && left.kind !== "merge") {
+        throw cursor.unexpected(nextToken, ";");
       }
       return left;
     }
@@ -131,7 +131,7 @@ function expectJoin(cursor: TokenCursor, token: Token): void {
 }
 
 /** Parses a source and its optional alias. */
-function parseAliased(cursor: TokenCursor, parseSubquery: ParseSubquery): Source {
+function parseAliased(cursor: TokenCursor, parseSubquery: SubqueryParser): Source {
   return parseAlias(cursor, parseSource(cursor, parseSubquery));
 }
 
@@ -140,7 +140,7 @@ function parseAlias(cursor: TokenCursor, source: Source): Source {
   return cursor.accept("AS") ? { ...source, alias: parseName(cursor) } : source;
 }
 
-function parseSource(cursor: TokenCursor, parseSubquery: ParseSubquery): Source {
+function parseSource(cursor: TokenCursor, parseSubquery: SubqueryParser): Source {
   const regex = parseRegex(cursor);
   if (regex !== undefined) return measurement([], regex);
   const token = cursor.next();
@@ -154,7 +154,7 @@ function parseSource(cursor: TokenCursor, parseSubquery: ParseSubquery): Source 
   return parseNamed(cursor);
 }
 
-function parseSubquerySource(cursor: TokenCursor, parseSubquery: ParseSubquery): Source {
+function parseSubquerySource(cursor: TokenCursor, parseSubquery: SubqueryParser): Source {
   return cursor.nested(() => {
     cursor.expect("SELECT");
     const statement = parseSubquery(cursor);
@@ -164,7 +164,7 @@ function parseSubquerySource(cursor: TokenCursor, parseSubquery: ParseSubquery):
 }
 
 /** Parses join(a, b) or merge(a, b) after the opening parenthesis. */
-function parseList(cursor: TokenCursor, isJoin: boolean, parseSubquery: ParseSubquery): Source {
+function parseList(cursor: TokenCursor, isJoin: boolean, parseSubquery: SubqueryParser): Source {
   return cursor.nested(() => {
     const sources: Source[] = [];
     do sources.push(parseAliased(cursor, parseSubquery));

@@ -11,15 +11,15 @@ import type {
   Statement,
 } from "./ast.ts";
 import {
-  parseCondition,
-  parseId,
+  parseWhereClause,
+  parseNumericId,
   parsePassword,
-  parseReplication,
+  parseReplicationFactor,
   parseDurationOrInf,
   parseStringLiteral,
 } from "./parse-clauses.ts";
 import { fieldTypeNames } from "../models/series/columns/field-type.ts";
-import { parseCreate, parsePolicyPath, parseShardDurationValue } from "./parse-create.ts";
+import { parseCreate, parseDatabaseAndPolicy, parseShardDurationValue } from "./parse-create.ts";
 import { ParseError } from "./parse-error.ts";
 import { parseName } from "./parse-expression.ts";
 import { parseSelect } from "./parse-select.ts";
@@ -75,7 +75,7 @@ function parseSelection(
     sources = parseMeasurements(cursor);
     checkUnqualified(sources);
   } else cursor.back();
-  const condition = parseCondition(cursor);
+  const condition = parseWhereClause(cursor);
   if (sources.length === 0 && condition === undefined) {
     throw cursor.unexpected(first, "FROM", "WHERE");
   }
@@ -152,7 +152,7 @@ function parseSetPassword(cursor: TokenCursor): Statement {
 
 function parseKill(cursor: TokenCursor): Statement {
   cursor.expect("QUERY");
-  const id = parseId(cursor);
+  const id = parseNumericId(cursor);
   return { kind: "kill query", id, host: cursor.accept("ON") ? parseName(cursor) : "" };
 }
 
@@ -162,7 +162,7 @@ function parseRun(cursor: TokenCursor): Statement {
   const name = parseName(cursor);
   cursor.expect("ON");
   const database = parseName(cursor);
-  return { kind: "run continuous query", name, database, condition: parseCondition(cursor) };
+  return { kind: "run continuous query", name, database, condition: parseWhereClause(cursor) };
 }
 
 function parseDrop(cursor: TokenCursor): DropStatement {
@@ -181,11 +181,11 @@ function parseDrop(cursor: TokenCursor): DropStatement {
     case "SERIES":
       return { kind: "drop series", ...parseSelection(cursor) };
     case "SHARD":
-      return { kind: "drop shard", id: parseId(cursor) };
+      return { kind: "drop shard", id: parseNumericId(cursor) };
     case "SUBSCRIPTION": {
       const name = parseName(cursor);
       cursor.expect("ON");
-      return { kind: "drop subscription", name, ...parsePolicyPath(cursor) };
+      return { kind: "drop subscription", name, ...parseDatabaseAndPolicy(cursor) };
     }
     case "USER":
       return { kind: "drop user", name: parseName(cursor) };
@@ -261,7 +261,7 @@ function parsePolicyOptions(cursor: TokenCursor): PolicyOptions {
     if (found.has(token.kind)) throw cursor.error(`found duplicate ${token.kind} option`, token);
     if (token.kind === "DURATION") options = { ...options, durationNs: parseDurationOrInf(cursor) };
     else if (token.kind === "REPLICATION") {
-      options = { ...options, replication: parseReplication(cursor) };
+      options = { ...options, replication: parseReplicationFactor(cursor) };
     } else if (token.kind === "SHARD") {
       options = { ...options, shardDurationNs: parseShardDurationValue(cursor) };
     } else if (token.kind === "DEFAULT") options = { ...options, isDefault: true };

@@ -1,18 +1,18 @@
 /** Plans a SELECT without running it, to find its sources and columns for the current data. */
 import type { SelectStatement } from "./ast.ts";
-import { MemoryScope } from "./memory-account.ts";
+import { ScopedMemoryAccount } from "./memory-account.ts";
 import type { SelectContext } from "./result.ts";
 import { compileSelect } from "./select/compile/compile.ts";
-import { Pacer } from "./select/plan/pacer.ts";
+import { EventLoopPacer } from "./select/plan/pacer.ts";
 import type { SelectPlan } from "./select/plan/plan.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
 
 /** Returns the plan, and throws the errors that the SELECT would throw before reading any point. */
 export function planWithoutRunning(statement: SelectStatement, given: SelectContext): SelectPlan {
-  const memory = new MemoryScope(given.memory);
+  const memory = new ScopedMemoryAccount(given.memory);
   const context = { ...given, memory };
   try {
-    const settings = { context, pacer: new Pacer(context), countPoints: () => {} };
+    const settings = { context, pacer: new EventLoopPacer(context), countPoints: () => {} };
     return prepareSelect(compileSelect(statement, given.now), settings, []).plan;
   } finally {
     memory.end();

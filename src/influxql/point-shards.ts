@@ -7,14 +7,14 @@
 import type { Column } from "../models/series/columns/column.ts";
 import type { Call, Expression } from "./ast.ts";
 import type { FieldInfo, Tags } from "./select-data.ts";
-import type { TimeBounds } from "./select/compile/time-bounds.ts";
+import type { ScanTimeBounds } from "./select/compile/time-bounds.ts";
 import type { TimeBucketOptions } from "./select/run/buckets.ts";
 import type { ColumnType } from "./column-type.ts";
 
-export interface PointShards {
+export interface ShardPointReader {
   shardOf(seriesId: number): number;
   /** Reads one page of points for each requested series. */
-  scan(shard: number, request: ScanRequest): Promise<readonly SeriesPage[]>;
+  scan(shard: number, request: ScanRequest): Promise<readonly SeriesScanPage[]>;
   /** Computes a partial aggregate for each requested group. */
   fold(shard: number, request: PartialAggregateRequest): Promise<readonly PartialAggregate[]>;
 }
@@ -41,7 +41,7 @@ export type RequestedSeries = readonly [source: number, id: number, tags?: Tags]
 export interface ScanRequest {
   readonly sources: readonly MeasurementReadSpec[];
   readonly series: readonly RequestedSeries[];
-  readonly bounds: TimeBounds;
+  readonly bounds: ScanTimeBounds;
   /** The maximum number of points to return per series. */
   readonly pointsMax: number;
 }
@@ -56,19 +56,19 @@ export interface SerializedPoints {
 }
 
 /** The amount of data that was read before the condition was applied. */
-export interface ReadCount {
+export interface BatchAndPointCounts {
   readonly batches: number;
   readonly points: number;
 }
 
-export interface SeriesPage extends ReadCount {
+export interface SeriesScanPage extends BatchAndPointCounts {
   readonly sent: readonly SerializedPoints[];
   /** The time at which the next page starts, or undefined if this is the last page. */
   readonly next: bigint | undefined;
 }
 
 /** An aggregate or selector that each shard can compute over its local points. */
-export interface PushedDownCall {
+export interface PushedDownAggregateCall {
   readonly call: Call;
   readonly slot: number;
   /**
@@ -84,7 +84,7 @@ export interface PartialAggregateRequest {
   readonly sources: readonly MeasurementReadSpec[];
   readonly groups: readonly (readonly RequestedSeries[])[];
   readonly buckets: TimeBucketOptions;
-  readonly calls: readonly PushedDownCall[];
+  readonly calls: readonly PushedDownAggregateCall[];
   /** The maximum number of values that a function may buffer (see SelectLimits). */
   readonly heldMax: number;
 }
@@ -92,7 +92,7 @@ export interface PartialAggregateRequest {
 /** The serialized states of accumulators, concatenated. */
 export type AccumulatorState = (number | bigint | string | boolean | undefined)[];
 
-export interface PartialAggregate extends ReadCount {
+export interface PartialAggregate extends BatchAndPointCounts {
   /**
    * The start times of the result's windows, or undefined if it has every window of the query's
    * time range.

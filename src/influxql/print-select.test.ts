@@ -1,7 +1,7 @@
 /** Tests the printing of the paths and clauses of SELECT. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { printCountClause, printMeasurement, printTarget } from "./print-select.ts";
+import { printLimitOrOffsetClause, printMeasurement, printIntoTarget } from "./print-select.ts";
 
 const base = { database: "", policy: "", name: "m" } as const;
 
@@ -14,10 +14,16 @@ test("printMeasurement() omits empty parts", () => {
   assert.equal(printMeasurement({ ...base, ...rest, name: "", regex }), "/a\\/b/");
 });
 
-test("printTarget() writes the :MEASUREMENT placeholder", () => {
-  assert.equal(printTarget({ ...base, policy: "p", name: "", isSameName: true }), "p.:MEASUREMENT");
+test("printIntoTarget() writes the :MEASUREMENT placeholder", () => {
+  assert.equal(
+    printIntoTarget({ ...base, policy: "p", name: "", isSameName: true }),
+    "p.:MEASUREMENT",
+  );
 });
 
-test("printCountClause() omits a count of 0", () => {
-  assert.deepEqual([printCountClause("LIMIT", 0), printCountClause("LIMIT", 3)], ["", " LIMIT 3"]);
+test("printLimitOrOffsetClause() omits a count of 0", () => {
+  assert.deepEqual(
+    [printLimitOrOffsetClause("LIMIT", 0), printLimitOrOffsetClause("LIMIT", 3)],
+    ["", " LIMIT 3"],
+  );
 });

@@ -22,17 +22,17 @@ export function printSelect(select: SelectStatement): string {
   const { fill, timeZone } = select;
   return [
     `SELECT ${select.fields.map(printField).join(", ")}`,
-    select.into === undefined ? "" : ` INTO ${printTarget(select.into)}`,
+    select.into === undefined ? "" : ` INTO ${printIntoTarget(select.into)}`,
     ` FROM ${printSources(select.sources)}`,
-    printCondition(select.condition),
-    printDimensions(select.dimensions),
+    printWhereClause(select.condition),
+    printGroupByClause(select.dimensions),
     fill === undefined ? "" : printFill(fill),
     select.having === undefined ? "" : ` HAVING ${printExpression(select.having)}`,
     printOrderBy(select.orderBy),
-    printCountClause("LIMIT", select.limit),
-    printCountClause("OFFSET", select.offset),
-    printCountClause("SLIMIT", select.slimit),
-    printCountClause("SOFFSET", select.soffset),
+    printLimitOrOffsetClause("LIMIT", select.limit),
+    printLimitOrOffsetClause("OFFSET", select.offset),
+    printLimitOrOffsetClause("SLIMIT", select.slimit),
+    printLimitOrOffsetClause("SOFFSET", select.soffset),
     timeZone === undefined ? "" : ` TZ(${quoteString(timeZone)})`,
   ].join("");
 }
@@ -42,7 +42,7 @@ function printField({ expression, alias }: Field): string {
   return alias === "" ? text : `${text} AS ${quoteName(alias)}`;
 }
 
-export function printTarget(target: IntoTarget): string {
+export function printIntoTarget(target: IntoTarget): string {
   const { name, isSameName, splitBy } = target;
   const split = splitBy === undefined ? "" : `.[${quoteName(splitBy)}]`;
   return printPath(target, isSameName ? ":MEASUREMENT" : quoteName(name) + split);
@@ -92,11 +92,11 @@ function printJoin({ type, sources, on, toleranceNs }: Join): string {
   return sources.map(printSource).join(` ${type.toUpperCase()}${tolerance} JOIN `) + tags;
 }
 
-export function printCondition(condition: Expression | undefined): string {
+export function printWhereClause(condition: Expression | undefined): string {
   return condition === undefined ? "" : ` WHERE ${printExpression(condition)}`;
 }
 
-export function printDimensions(dimensions: readonly Expression[]): string {
+export function printGroupByClause(dimensions: readonly Expression[]): string {
   return dimensions.length === 0 ? "" : ` GROUP BY ${dimensions.map(printExpression).join(", ")}`;
 }
 
@@ -119,6 +119,6 @@ export function printOrderBy(fields: readonly SortField[]): string {
   return ` ORDER BY ${sorted.join(", ")}`;
 }
 
-export function printCountClause(keyword: string, count: number): string {
+export function printLimitOrOffsetClause(keyword: string, count: number): string {
   return count > 0 ? ` ${keyword} ${count}` : "";
 }

@@ -19,14 +19,14 @@ import type {
 import { formatDuration } from "./duration.ts";
 import { printExpression } from "./print-expression.ts";
 import {
-  printCondition,
-  printCountClause,
-  printDimensions,
+  printWhereClause,
+  printLimitOrOffsetClause,
+  printGroupByClause,
   printMeasurement,
   printOrderBy,
   printSelect,
   printSources,
-  printTarget,
+  printIntoTarget,
 } from "./print-select.ts";
 import { quoteName, quoteString } from "./quote.ts";
 
@@ -74,7 +74,7 @@ export function printStatement(statement: Statement): string {
       return `KILL QUERY ${statement.id}${printOn(statement.host)}`;
     case "run continuous query": {
       const { name, database, condition } = statement;
-      return `RUN CONTINUOUS QUERY ${printNameOnDatabase(name, database)}${printCondition(condition)}`;
+      return `RUN CONTINUOUS QUERY ${printNameOnDatabase(name, database)}${printWhereClause(condition)}`;
     }
     default:
       if (isShow(statement)) return printShow(statement);
@@ -104,7 +104,7 @@ function printNameOnDatabase(name: string, database: string): string {
 }
 
 function printSelection(statement: Extract<Statement, { kind: "delete" | "drop series" }>): string {
-  return printFrom(statement.sources) + printCondition(statement.condition);
+  return printFrom(statement.sources) + printWhereClause(statement.condition);
 }
 
 function printFrom(sources: ShowClauses["sources"]): string {
@@ -145,7 +145,8 @@ function printShow(statement: ShowStatement): string {
       return printShowParts(statement, "").replace("KEYS", statement.isByTime ? "TYPES" : "KEYS");
     case "show tag keys": {
       const { slimit, soffset } = statement;
-      const counts = printCountClause("SLIMIT", slimit) + printCountClause("SOFFSET", soffset);
+      const counts =
+        printLimitOrOffsetClause("SLIMIT", slimit) + printLimitOrOffsetClause("SOFFSET", soffset);
       return printShowParts(statement, printFilter(statement.filter)) + counts;
     }
     case "show tag values":
@@ -165,8 +166,9 @@ function printShowParts(statement: ShowClauses & { kind: string }, filter: strin
 
 function printTail(parts: ShowClauses): string {
   const { condition, orderBy, limit, offset } = parts;
-  const counts = printCountClause("LIMIT", limit) + printCountClause("OFFSET", offset);
-  return printCondition(condition) + printOrderBy(orderBy) + counts;
+  const counts =
+    printLimitOrOffsetClause("LIMIT", limit) + printLimitOrOffsetClause("OFFSET", offset);
+  return printWhereClause(condition) + printOrderBy(orderBy) + counts;
 }
 
 function printFilter(filter: TagKeyFilter | undefined): string {
@@ -183,10 +185,10 @@ function printCardinality(statement: Extract<ShowStatement, { kind: "show cardin
     printOn(database),
     printFrom(sources),
     printFilter(filter),
-    printCondition(condition),
-    printDimensions(dimensions),
-    printCountClause("LIMIT", statement.limit),
-    printCountClause("OFFSET", statement.offset),
+    printWhereClause(condition),
+    printGroupByClause(dimensions),
+    printLimitOrOffsetClause("LIMIT", statement.limit),
+    printLimitOrOffsetClause("OFFSET", statement.offset),
   ].join("");
 }
 
@@ -212,7 +214,7 @@ function printCreate(statement: CreateStatement): string {
       const { database, policy, mode, destinations, condition } = statement;
       const path = `${quoteName(name)} ON ${quoteName(database)}.${quoteName(policy)}`;
       const list = destinations.map(redactUrlSecrets).map(quoteString).join(", ");
-      const where = printCondition(condition);
+      const where = printWhereClause(condition);
       return `CREATE SUBSCRIPTION ${path} DESTINATIONS ${mode} ${list}${where}`;
     }
     case "create user": {
@@ -228,7 +230,7 @@ function printCreate(statement: CreateStatement): string {
       const { database, topic, into, tags, fields } = statement;
       const path = `${printNameOnDatabase(name, database)} FROM TOPIC ${quoteName(topic)}`;
       const members = printNames("TAGS", tags) + printNames("FIELDS", fields);
-      return `CREATE BINDING ${path} INTO ${printTarget(into)}${members}`;
+      return `CREATE BINDING ${path} INTO ${printIntoTarget(into)}${members}`;
     }
     default:
       return unreachable(kind);

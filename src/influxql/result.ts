@@ -5,10 +5,10 @@
 import type { CancelSignal } from "../base/cancellation.ts";
 import type { ColumnType } from "./column-type.ts";
 import type { MemoryAccount } from "./memory-account.ts";
-import type { PointShards } from "./point-shards.ts";
-import type { SelectData } from "./select-data.ts";
+import type { ShardPointReader } from "./point-shards.ts";
+import type { SelectDataSource } from "./select-data.ts";
 
-export type Value = number | bigint | string | boolean | null;
+export type CellValue = number | bigint | string | boolean | null;
 
 /**
  * A run of rows of one result series. The chunks of a series are consecutive, and `isPartial` is
@@ -20,7 +20,7 @@ export interface SeriesChunk {
   readonly tags: readonly (readonly [string, string])[];
   readonly columns: readonly string[];
   readonly types: readonly ColumnType[];
-  readonly rows: readonly (readonly Value[])[];
+  readonly rows: readonly (readonly CellValue[])[];
   readonly isPartial: boolean;
   /** The zone from tz() in which times are displayed. */
   readonly timeZone?: string;
@@ -33,7 +33,7 @@ export type GroupNameAndTags = Pick<SeriesChunk, "name" | "tags">;
  * A time span to compute so that its rows match those of a query over all time (see
  * window-dependencies.ts).
  */
-export interface IncrementalTimeSpan {
+export interface IncrementalSelectSpan {
   /** The bounds of the span, which must be window boundaries. `to` is exclusive. */
   readonly from: bigint;
   readonly to: bigint;
@@ -55,9 +55,9 @@ export interface SelectLimits {
 }
 
 export interface SelectContext {
-  readonly data: SelectData;
+  readonly data: SelectDataSource;
   /** The shards from which points are read. If omitted, points are read from `data`. */
-  readonly shards?: PointShards | undefined;
+  readonly shards?: ShardPointReader | undefined;
   /** The database for sources that do not name one, or "" if there is none. */
   readonly database: string;
   /** The policy for sources that do not name one. "" selects the database's default policy. */
@@ -77,7 +77,7 @@ export interface SelectContext {
    * The time span that a GROUP BY time query computes, reading neighboring windows as needed (see
    * window-dependencies.ts). If omitted, its condition sets the range.
    */
-  readonly seamless?: IncrementalTimeSpan | undefined;
+  readonly seamless?: IncrementalSelectSpan | undefined;
   /** Cancels the query, which then fails with the signal's reason. */
   readonly signal: CancelSignal;
   /** Yields to the event loop so that other work can run. */

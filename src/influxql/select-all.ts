@@ -23,6 +23,6 @@ export function buildSelectAll(sources: SelectStatement["sources"]): SelectState
   };
 }
 
-export function measurementNamed(name: string, database = "", policy = ""): Measurement {
+export function buildMeasurementSource(name: string, database = "", policy = ""): Measurement {
   return { kind: "measurement", database, policy, name, regex: undefined, alias: "" };
 }

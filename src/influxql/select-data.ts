@@ -16,7 +16,7 @@ export interface FieldInfo {
   /** The field's type. If it has several in the requested range, the highest precedence wins. */
   readonly type: FieldType;
   /** The type variants of a field that has values of several types, newest first. */
-  readonly forms?: readonly FieldVariant[];
+  readonly forms?: readonly FieldTypeVariant[];
   /**
    * Whether the type was set explicitly, so that even values that a cast would omit are converted.
    */
@@ -24,7 +24,7 @@ export interface FieldInfo {
 }
 
 /** One type variant of a field, which is stored under its own id. */
-export interface FieldVariant {
+export interface FieldTypeVariant {
   readonly id: number;
   readonly type: FieldType;
 }
@@ -52,13 +52,13 @@ export interface MeasurementInfo {
 export type Tags = readonly (readonly [string, string])[];
 
 /** A value of a tag. */
-export interface TagValue {
+export interface TagValueWithSeries {
   readonly value: string;
   /** Returns the ascending ids of the value's series. Call it before the iterator advances. */
   readonly series: () => Uint32Array;
 }
 
-export interface SelectData {
+export interface SelectDataSource {
   /**
    * Returns the id of a retention policy, where "" selects the default policy. Throws NOT_FOUND if
    * the database or the policy does not exist.
@@ -80,7 +80,7 @@ export interface SelectData {
   /** Returns the ids of the series that have the given tag value, in ascending order. */
   seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Uint32Array;
   /** Returns every value that a tag has in a measurement. */
-  tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValue>;
+  tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValueWithSeries>;
   tagsOf(measurement: MeasurementInfo, seriesId: number): Tags;
   scan(place: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;
 }

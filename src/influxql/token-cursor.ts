@@ -5,10 +5,10 @@
 import { redactUrlSecrets } from "../base/redact-url.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { bindParameters } from "./bind-parameters.ts";
-import type { BoundValue, QueryParameters } from "./bind-parameters.ts";
+import type { BoundParameterToken, QueryParameters } from "./bind-parameters.ts";
 import { ParseError, formatTextPosition } from "./parse-error.ts";
 import { Scanner } from "./scanner.ts";
-import { tokenName } from "./token.ts";
+import { tokenDisplayText } from "./token.ts";
 import type { Token, TokenKind } from "./token.ts";
 
 /** The maximum number of consecutive tokens that can be pushed back. */
@@ -18,7 +18,7 @@ const DEPTH_MAX = 200;
 
 export class TokenCursor {
   readonly #scanner: Scanner;
-  readonly #parameters: ReadonlyMap<string, BoundValue>;
+  readonly #parameters: ReadonlyMap<string, BoundParameterToken>;
   /**
    * A ring buffer of the most recent tokens. The last `#rewound` of them will be returned again.
    */
@@ -93,7 +93,10 @@ export class TokenCursor {
   unexpected(found: Token, ...expected: readonly string[]): ParseError {
     const list = expected.join(", ");
     // Mask credentials, because the token may be the URL of a subscription.
-    return this.error(`found ${redactUrlSecrets(tokenName(found))}, expected ${list}`, found);
+    return this.error(
+      `found ${redactUrlSecrets(tokenDisplayText(found))}, expected ${list}`,
+      found,
+    );
   }
 
   /**
@@ -104,7 +107,7 @@ export class TokenCursor {
     found: Token,
     { words, ours }: { readonly words: readonly string[]; readonly ours: readonly string[] },
   ): ParseError {
-    const isOurs = nearestName(tokenName(found), ours) !== undefined;
+    const isOurs = nearestName(tokenDisplayText(found), ours) !== undefined;
     return this.unexpected(found, ...words, ...(isOurs ? ours : []));
   }
 

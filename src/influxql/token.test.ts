@@ -1,7 +1,7 @@
 /** Tests the helpers for keywords and operators. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isContextualKeyword, keywordOf, precedenceOf, tokenName } from "./token.ts";
+import { isContextualKeyword, keywordOf, precedenceOf, tokenDisplayText } from "./token.ts";
 import type { Token } from "./token.ts";
 
 const name: Token = { kind: "IDENT", text: "Having", at: 0, isQuoted: false };
@@ -17,10 +17,10 @@ test("isContextualKeyword() matches only unquoted names", () => {
   assert.ok(!isContextualKeyword({ ...name, kind: "STRING" }, "having"));
 });
 
-test("tokenName() returns the token's text, or its kind if it has none", () => {
-  assert.equal(tokenName(name), "Having");
-  assert.equal(tokenName({ ...name, kind: "EOF", text: "" }), "EOF");
-  assert.equal(tokenName({ ...name, kind: "BADREGEX", text: "" }), "");
+test("tokenDisplayText() returns the token's text, or its kind if it has none", () => {
+  assert.equal(tokenDisplayText(name), "Having");
+  assert.equal(tokenDisplayText({ ...name, kind: "EOF", text: "" }), "EOF");
+  assert.equal(tokenDisplayText({ ...name, kind: "BADREGEX", text: "" }), "");
 });
 
 test("precedenceOf() orders OR, AND, comparisons, sums and products", () => {

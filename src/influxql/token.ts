@@ -64,7 +64,7 @@ export function keywordOf(word: string): Keyword | undefined {
 const nameless: ReadonlySet<TokenKind> = new Set(["COMMENT", "INTEGER", "BOUNDPARAM", "BADREGEX"]);
 
 /** Returns the token as error messages show it. */
-export function tokenName(token: Token): string {
+export function tokenDisplayText(token: Token): string {
   if (token.text !== "") return token.text;
   return nameless.has(token.kind) ? "" : token.kind;
 }

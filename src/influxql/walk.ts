@@ -35,9 +35,11 @@ export function childExpressions(expression: Expression): readonly Expression[] 
 }
 
 /** Returns whether `test` holds for an expression or any descendant. The traversal is pre-order. */
-export function anyExpression(
+export function someSubexpression(
   expression: Expression,
   test: (part: Expression) => boolean,
 ): boolean {
-  return test(expression) || childExpressions(expression).some((part) => anyExpression(part, test));
+  return (
+    test(expression) || childExpressions(expression).some((part) => someSubexpression(part, test))
+  );
 }

@@ -10,20 +10,20 @@
  */
 import { DAY_NS, HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
 import type { Call, SelectStatement, Source } from "./ast.ts";
-import { lookbackOf } from "./functions/function-lookback.ts";
+import { functionLookbackOf } from "./functions/function-lookback.ts";
 import { maxWindowLengthNs } from "./select/compile/windows.ts";
 import type { GroupByInterval } from "./select/compile/windows.ts";
-import { anyExpression } from "./walk.ts";
+import { someSubexpression } from "./walk.ts";
 
 const MINUTE_NS = HOUR_NS_BIG / 60n;
 const GAP_WINDOWS = 1000n;
 
-export interface WindowDependencies {
+export interface CrossWindowDependence {
   /** Whether results also depend on later windows. */
   readonly looksAhead: boolean;
   /**
    * Whether the query has a function with unbounded history, such as cumulative_sum(). It restarts
-   * periodically (see restartPeriodOf()).
+   * periodically (see cumulativeResetPeriod()).
    */
   readonly isEndless: boolean;
 }
@@ -32,13 +32,15 @@ export interface WindowDependencies {
  * Returns how a query's windows depend on each other. Returns undefined if they are independent, or
  * if the result depends on the span as a whole, as for forecasts and descending queries.
  */
-export function windowDependenciesOf(select: SelectStatement): WindowDependencies | undefined {
+export function crossWindowDependenceOf(
+  select: SelectStatement,
+): CrossWindowDependence | undefined {
   const statements = statementsIn(select);
   const calls = statements
     .flatMap(({ fields }) => fields)
     .flatMap(({ expression }) => {
       const found: Call[] = [];
-      anyExpression(expression, (part) => {
+      someSubexpression(expression, (part) => {
         if (part.kind === "call") found.push(part);
         return false;
       });
@@ -48,7 +50,7 @@ export function windowDependenciesOf(select: SelectStatement): WindowDependencie
   if (select.orderBy.some(({ name, isAscending }) => /^time$/i.test(name) && !isAscending)) {
     return undefined;
   }
-  const memories = calls.flatMap((call) => lookbackOf(call) ?? []);
+  const memories = calls.flatMap((call) => functionLookbackOf(call) ?? []);
   const fills = new Set(statements.map(({ fill }) => fill?.mode));
   if (memories.length === 0 && !fills.has("previous") && !fills.has("linear")) return undefined;
   return {
@@ -61,7 +63,7 @@ export function windowDependenciesOf(select: SelectStatement): WindowDependencie
  * Returns the longest gap between points, in nanoseconds, across which a function such as
  * difference() still uses the neighboring value.
  */
-export function maxBridgedGapNs(interval: GroupByInterval): bigint {
+export function maxNeighborPointGapNs(interval: GroupByInterval): bigint {
   const windows = GAP_WINDOWS * maxWindowLengthNs(interval);
   return windows > DAY_NS ? windows : DAY_NS;
 }
@@ -70,7 +72,7 @@ export function maxBridgedGapNs(interval: GroupByInterval): bigint {
  * Returns how often functions such as cumulative_sum() restart: every hour, day or year. A window
  * belongs to the period of its start.
  */
-export function restartPeriodOf(interval: GroupByInterval): GroupByInterval {
+export function cumulativeResetPeriod(interval: GroupByInterval): GroupByInterval {
   const length = maxWindowLengthNs(interval);
   const period = { ns: 0n, months: 0, offsetNs: 0n, zone: interval.zone };
   if (length >= DAY_NS) return { ...period, months: 12 };

@@ -11,16 +11,16 @@ import type { Handle, JobCall, JobsScope } from "../engine/library/jobs-api.ts";
 import { PAYLOAD_BYTES_MAX } from "../models/events/messages/event-error.ts";
 import { RETRY_TAG } from "../models/events/messages/retry-policy.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import { addOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./job-arguments.ts";
+import { addJobOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./job-arguments.ts";
 import { JobHandle } from "./job-handle.ts";
 import type { Awaitable, JobStore, JobTransaction } from "./job-store.ts";
-import { resolveAll, andThen } from "./job-store.ts";
-import { checkJsonAgainstSchema, toJson } from "./json-values.ts";
+import { resolveAwaitables, chainAwaitable } from "./job-store.ts";
+import { checkJsonAgainstSchema, toSizeLimitedJson } from "./json-values.ts";
 
 /**
  * The tag that holds the batch id on a join, which is the job that runs after a batch's children.
  */
-export const BATCH_TAG = "cronos.batch";
+export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
 
 const ID_BYTES = 12;
 const random = new RealRandom();
@@ -37,18 +37,21 @@ export function addJob(
   ...[job, data, options = {}]: Parameters<JobsScope["add"]>
 ): Awaitable<Handle<unknown>> {
   checkShape(jobShape, job, "jobs.add() job");
-  checkShape(addOptionsShape, options, "jobs.add() options");
+  checkShape(addJobOptionsShape, options, "jobs.add() options");
   const { replace, maxWaitMs, keepTime } = options;
   if (hasReplaceOption(replace) && options.id === undefined) {
     throw invalidArgumentError("jobs.add() options.id", undefined, "the id of the job to replace");
   }
   const how = { replace, maxWaitMs, keepTime } as PublishOptions;
-  return andThen(eventOf({ job, data, options }, isSync), (event) => {
-    return andThen(events.publish(event, how), () => new JobHandle(store, job.topic, event.id));
+  return chainAwaitable(eventOf({ job, data, options }, isSync), (event) => {
+    return chainAwaitable(
+      events.publish(event, how),
+      () => new JobHandle(store, job.topic, event.id),
+    );
   });
 }
 
-export function addBatch(
+export function addJobBatch(
   store: JobStore,
   { events, isSync }: JobTransaction,
   ...[id, calls, options]: Parameters<JobsScope["batch"]>
@@ -58,26 +61,29 @@ export function addBatch(
   checkShape(batchOptionsShape, options, "jobs.batch() options");
   checkBatchEventCount(calls.length);
   const { then: last, onFailure } = options;
-  const meta = { ...last.options.meta, [BATCH_TAG]: id };
+  const meta = { ...last.options.meta, [JOIN_JOB_BATCH_ID_TAG]: id };
   const joinCall = { ...last, options: { ...last.options, id: last.options.id ?? id, meta } };
-  return andThen(resolveAll([joinCall, ...calls].map((call) => eventOf(call, isSync))), (all) => {
-    const join = must(all[0]);
-    const started: unknown = events.startBatch({ id, join, children: all.slice(1), onFailure });
-    return andThen(started, () => new JobHandle(store, join.topic, join.id));
-  });
+  return chainAwaitable(
+    resolveAwaitables([joinCall, ...calls].map((call) => eventOf(call, isSync))),
+    (all) => {
+      const join = must(all[0]);
+      const started: unknown = events.startBatch({ id, join, children: all.slice(1), onFailure });
+      return chainAwaitable(started, () => new JobHandle(store, join.topic, join.id));
+    },
+  );
 }
 
 function eventOf({ job, data, options }: JobCall, isSync: boolean): Awaitable<AnyEventInput> {
   const { topic, schema } = job;
   const { id = newId(), at, priority, retry } = options;
   const field = `Data of job ${topic}`;
-  const payload = toJson(field, data, PAYLOAD_BYTES_MAX) ?? "null";
+  const payload = toSizeLimitedJson(field, data, PAYLOAD_BYTES_MAX) ?? "null";
   const policy = retry === undefined ? job.retry : { ...job.retry, ...withoutUndefined(retry) };
   const meta = policy ? { ...options.meta, [RETRY_TAG]: JSON.stringify(policy) } : options.meta;
   const time = typeof at === "object" ? at.getTime() : at;
   // publish() treats undefined fields as absent, and rejects `at` together with `in`.
   const event = { topic, id, payload, at: time, in: options.in, priority, meta } as AnyEventInput;
-  return andThen(checkJsonAgainstSchema(payload, { field, schema }, isSync), () => event);
+  return chainAwaitable(checkJsonAgainstSchema(payload, { field, schema }, isSync), () => event);
 }
 
 function newId(): string {

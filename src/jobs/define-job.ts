@@ -7,13 +7,13 @@ import {
   nonEmptyTextShape,
 } from "../engine/common/shape.ts";
 import type { Job, JobOptions } from "../engine/library/jobs-api.ts";
-import { retryPolicy } from "../engine/operations/event-argument-shapes.ts";
+import { retryPolicyShape } from "../engine/operations/event-argument-shapes.ts";
 import { checkTopicName } from "../models/events/topics/catalog.ts";
-import { callOptionsShape, schemaShape } from "./job-arguments.ts";
+import { jobCallOptionsShape, standardSchemaShape } from "./job-arguments.ts";
 
 const jobOptions = objectWithFields<JobOptions<unknown>>({
-  schema: schemaShape,
-  retry: optional(retryPolicy),
+  schema: standardSchemaShape,
+  retry: optional(retryPolicyShape),
   deadLetterTopic: optional(nonEmptyTextShape),
 });
 
@@ -31,7 +31,7 @@ export function defineJob<In = unknown, Out = void>(
     ...options,
     topic,
     call: (data, callOptions = {}) => {
-      checkShape(callOptionsShape, callOptions, "job.call() options");
+      checkShape(jobCallOptionsShape, callOptions, "job.call() options");
       return { job, data, options: callOptions };
     },
   };

@@ -13,27 +13,29 @@ import {
 } from "../engine/common/shape.ts";
 import type { AddOptions, BatchOptions, CallOptions } from "../engine/library/jobs-api.ts";
 import {
-  batchFailureMode,
-  replaceOptions,
-  retryPolicy,
+  batchFailureModeShape,
+  replaceOptionFieldShapes,
+  retryPolicyShape,
 } from "../engine/operations/event-argument-shapes.ts";
-import { fieldOf } from "../engine/operations/operation.ts";
+import { readUnvalidatedField } from "../engine/operations/operation.ts";
 
 function definedBy(definer: string, method: string): Shape {
   return {
     expected: `the result of ${definer}`,
-    accepts: (given) => typeof fieldOf(given, method) === "function",
+    accepts: (given) => typeof readUnvalidatedField(given, method) === "function",
   };
 }
 
 export const jobShape = definedBy("defineJob()", "call");
 export const workflowShape = definedBy("defineWorkflow()", "run");
 
-export const schemaShape = optional({
+export const standardSchemaShape = optional({
   expected: "a Standard Schema, such as one of Zod",
   // A schema is not always a plain object: ArkType's schemas are functions.
   accepts: (given) =>
-    functionShape.accepts(fieldOf(Reflect.get(Object(given), "~standard"), "validate")),
+    functionShape.accepts(
+      readUnvalidatedField(Reflect.get(Object(given), "~standard"), "validate"),
+    ),
 });
 
 const callFields = {
@@ -45,21 +47,24 @@ const callFields = {
   in: optional(numberShape),
   priority: optional(numberShape),
   meta: optional(recordOf(textOrNumberShape)),
-  retry: optional(retryPolicy),
+  retry: optional(retryPolicyShape),
 };
 
-export const callOptionsShape = objectWithFields<CallOptions>(callFields);
-export const addOptionsShape = objectWithFields<AddOptions>({ ...callFields, ...replaceOptions });
+export const jobCallOptionsShape = objectWithFields<CallOptions>(callFields);
+export const addJobOptionsShape = objectWithFields<AddOptions>({
+  ...callFields,
+  ...replaceOptionFieldShapes,
+});
 
 export const jobCallShape: Shape = {
   expected: "the result of job.call()",
-  accepts: (given) => jobShape.accepts(fieldOf(given, "job")),
+  accepts: (given) => jobShape.accepts(readUnvalidatedField(given, "job")),
 };
 
 export const batchOptionsShape = objectWithFields<BatchOptions<unknown>>({
   // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
   then: jobCallShape,
-  onFailure: batchFailureMode,
+  onFailure: batchFailureModeShape,
 });
 
 export const waitOptionsShape = objectWithFields<{ signal: AbortSignal }>({

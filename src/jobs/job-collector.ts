@@ -3,7 +3,7 @@ import { isError } from "../base/any-realm.ts";
 import { PermanentError } from "../base/permanent-error.ts";
 import type { DatabaseClock } from "../engine/library/database-api.ts";
 
-export interface JobCollectorOptions<Item> {
+export interface JobBatcherOptions<Item> {
   readonly clock: DatabaseClock;
   readonly size: number;
   readonly waitMs: number;
@@ -19,13 +19,13 @@ interface Waiting<Item> {
   reject(error: unknown): void;
 }
 
-export class JobCollector<Item extends { readonly run: { readonly signal: AbortSignal } }> {
-  readonly #options: JobCollectorOptions<Item>;
+export class JobBatcher<Item extends { readonly run: { readonly signal: AbortSignal } }> {
+  readonly #options: JobBatcherOptions<Item>;
   readonly #waiting: Waiting<Item>[] = [];
   #calls = 0;
   #isClosing = false;
 
-  constructor(options: JobCollectorOptions<Item>) {
+  constructor(options: JobBatcherOptions<Item>) {
     this.#options = options;
   }
 

@@ -4,7 +4,7 @@ import { collectItems, openLibrary } from "../../test/support/library-database.t
 import { CronosError } from "../base/errors.ts";
 import type { EventDelivery } from "../engine/events/events-api.ts";
 import { defineJob } from "./define-job.ts";
-import { JobRun } from "./job-run.ts";
+import { JobRunContext } from "./job-run.ts";
 import type { JobStore } from "./job-store.ts";
 
 test("children() yields all pages, and nothing for a job that is not a join", async (t) => {
@@ -32,5 +32,5 @@ test("children() reads a page again after a lost connection", async () => {
   const listBatchChildren = async () => (failures[0] ? Promise.reject(failures.pop()) : { items });
   const store = { data: () => ({ events: { listBatchChildren } }) } as unknown as JobStore;
   const event = { meta: { "cronos.batch": "b" } } as unknown as EventDelivery;
-  assert.deepEqual(await collectItems(new JobRun(store, event, {}).children()), items);
+  assert.deepEqual(await collectItems(new JobRunContext(store, event, {}).children()), items);
 });

@@ -9,14 +9,14 @@ import { parseRetryPolicy, RETRY_TAG } from "../models/events/messages/retry-pol
 import type { BatchChild } from "../models/events/results/batch-rows.ts";
 import { PROGRESS_BYTES_MAX } from "../models/events/results/result-row.ts";
 import type { FailurePolicy } from "../models/events/topics/topic.ts";
-import { BATCH_TAG } from "./add-job.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "./add-job.ts";
 import type { JobStore } from "./job-store.ts";
-import { fromJson, toJson } from "./json-values.ts";
+import { fromJson, toSizeLimitedJson } from "./json-values.ts";
 import { retryUntilAvailable } from "./until-available.ts";
 
 const CHILDREN_PER_PAGE = 1000;
 
-export class JobRun implements Run {
+export class JobRunContext implements Run {
   readonly id: string;
   readonly attempt: number;
   readonly event: EventDelivery;
@@ -54,7 +54,7 @@ export class JobRun implements Run {
   }
 
   async #report(value: Json): Promise<void> {
-    const json = toJson("Progress", value, PROGRESS_BYTES_MAX) ?? "null";
+    const json = toSizeLimitedJson("Progress", value, PROGRESS_BYTES_MAX) ?? "null";
     try {
       await this.#store.data().events.reportProgress(this.event.deliveryId, json);
     } catch (error) {
@@ -64,7 +64,7 @@ export class JobRun implements Run {
   }
 
   async *#children(): AsyncGenerator<ChildResult> {
-    const id = this.event.meta[BATCH_TAG];
+    const id = this.event.meta[JOIN_JOB_BATCH_ID_TAG];
     if (id === undefined) return;
     let after: string | undefined;
     do {

@@ -28,7 +28,8 @@ export interface JobStore {
 }
 
 /**
- * A synchronous or asynchronous transaction. Code that supports both chains calls with andThen().
+ * A synchronous or asynchronous transaction. Code that supports both chains calls with
+ * chainAwaitable().
  */
 export interface JobTransaction {
   readonly now: number;
@@ -38,10 +39,13 @@ export interface JobTransaction {
 }
 
 /** Calls `next` with the value: synchronously, or after it resolves if it is a promise. */
-export function andThen<T, U>(value: Awaitable<T>, next: (value: T) => Awaitable<U>): Awaitable<U> {
+export function chainAwaitable<T, U>(
+  value: Awaitable<T>,
+  next: (value: T) => Awaitable<U>,
+): Awaitable<U> {
   return isThenable(value) ? (value as Promise<T>).then(next) : next(value);
 }
 
-export function resolveAll<T>(values: readonly Awaitable<T>[]): Awaitable<readonly T[]> {
+export function resolveAwaitables<T>(values: readonly Awaitable<T>[]): Awaitable<readonly T[]> {
   return values.some(isThenable) ? Promise.all(values) : (values as T[]);
 }

@@ -5,13 +5,13 @@ import { checkDelay } from "../engine/events/check-delay.ts";
 import { checkPositiveIntegerUpTo } from "../engine/events/subscribe-request.ts";
 import type { Handle, Job, JobsApi, JobWorkOptions, Run } from "../engine/library/jobs-api.ts";
 import { isThenable } from "../engine/library/transact.ts";
-import { addBatch, addJob } from "./add-job.ts";
+import { addJobBatch, addJob } from "./add-job.ts";
 import { jobShape } from "./job-arguments.ts";
-import { JobCollector } from "./job-collector.ts";
+import { JobBatcher } from "./job-collector.ts";
 import { JobHandle } from "./job-handle.ts";
-import { JobRun } from "./job-run.ts";
+import { JobRunContext } from "./job-run.ts";
 import type { JobStore } from "./job-store.ts";
-import { andThen } from "./job-store.ts";
+import { chainAwaitable } from "./job-store.ts";
 import { parseHandlerInput, payloadText, resultToJson } from "./json-values.ts";
 import type { WorkerWithSetupOptions } from "./worker-with-setup.ts";
 import { startWorkerWithSetup } from "./worker-with-setup.ts";
@@ -26,7 +26,9 @@ export function createJobsApi(store: JobStore): JobsApi {
       return addJob(store, publisher, ...args) as Promise<Handle<never>>;
     },
     batch: (...args) => {
-      return store.transact(async (tx) => addBatch(store, tx, ...args) as Promise<Handle<never>>);
+      return store.transact(
+        async (tx) => addJobBatch(store, tx, ...args) as Promise<Handle<never>>,
+      );
     },
     batchState: async (id) => {
       const batch = await store.data().events.getBatch(id);
@@ -54,7 +56,7 @@ export function createJobsApi(store: JobStore): JobsApi {
       );
       checkDelay("jobs.workMany() waitMs", waitMs);
       const { clock } = store;
-      const collector = new JobCollector({ clock, size, waitMs, concurrency, handler });
+      const collector = new JobBatcher({ clock, size, waitMs, concurrency, handler });
       const plan = planOf(store, job, {
         options: { ...rest, concurrency: size * concurrency },
         handler: (data, run) => collector.add({ data, run }),
@@ -88,8 +90,8 @@ function planOf<In>(
       await store.data().events.setFailurePolicy(topic, { retry, deadLetterTopic });
     },
     handle: (event) => {
-      return andThen(parseHandlerInput(payloadText(event), check), (data) => {
-        const result = work.handler(data, new JobRun(store, event, job));
+      return chainAwaitable(parseHandlerInput(payloadText(event), check), (data) => {
+        const result = work.handler(data, new JobRunContext(store, event, job));
         return isThenable(result) ? Promise.resolve(result).then(encode) : encode(result);
       });
     },

@@ -9,7 +9,7 @@ import type { Json, SchemaIssue, StandardSchema } from "../engine/library/jobs-a
 import { isThenable } from "../engine/library/transact.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../models/events/results/result-row.ts";
 import type { Awaitable } from "./job-store.ts";
-import { andThen } from "./job-store.ts";
+import { chainAwaitable } from "./job-store.ts";
 
 const ISSUES_SHOWN = 5;
 
@@ -17,7 +17,11 @@ const ISSUES_SHOWN = 5;
  * Encodes a value as JSON, except that undefined stays undefined. Throws INVALID_ARGUMENT or
  * TOO_LARGE.
  */
-export function toJson(field: string, value: unknown, bytesMax: number): string | undefined {
+export function toSizeLimitedJson(
+  field: string,
+  value: unknown,
+  bytesMax: number,
+): string | undefined {
   if (value === undefined) return undefined;
   let json: string | undefined;
   try {
@@ -39,7 +43,7 @@ export function toJson(field: string, value: unknown, bytesMax: number): string 
  */
 export function resultToJson(field: string, value: unknown): string | undefined {
   try {
-    return toJson(field, value, RESULT_BYTES_MAX);
+    return toSizeLimitedJson(field, value, RESULT_BYTES_MAX);
   } catch (error) {
     throw new PermanentError(toCronosError(error).message);
   }
@@ -56,7 +60,7 @@ export function fromJson(json: string): Json {
   }
 }
 
-export interface SchemaCheck<T> {
+export interface FieldAndSchema<T> {
   readonly field: string;
   readonly schema: StandardSchema<T> | undefined;
 }
@@ -65,7 +69,11 @@ export interface SchemaCheck<T> {
  * Checks a value before it is stored, in the form in which its handler will get it. Throws
  * INVALID_ARGUMENT.
  */
-export function checkJsonAgainstSchema(json: string, check: SchemaCheck<unknown>, isSync: boolean) {
+export function checkJsonAgainstSchema(
+  json: string,
+  check: FieldAndSchema<unknown>,
+  isSync: boolean,
+) {
   if (check.schema === undefined) return undefined;
   const fail = (message: string): Error => new CronosError("INVALID_ARGUMENT", message);
   const checked = validated(JSON.parse(json), check, fail);
@@ -76,7 +84,7 @@ export function checkJsonAgainstSchema(json: string, check: SchemaCheck<unknown>
 }
 
 /** Parses and validates a handler's input. Throws PermanentError if the input is invalid. */
-export function parseHandlerInput<T>(json: string, check: SchemaCheck<T>): Awaitable<T> {
+export function parseHandlerInput<T>(json: string, check: FieldAndSchema<T>): Awaitable<T> {
   let value: unknown;
   try {
     value = JSON.parse(json);
@@ -92,11 +100,11 @@ export function payloadText({ payload }: StoredEvent): string {
 
 function validated<T>(
   value: unknown,
-  { field, schema }: SchemaCheck<T>,
+  { field, schema }: FieldAndSchema<T>,
   fail: (message: string) => Error,
 ): Awaitable<T> {
   if (schema === undefined) return value as T;
-  return andThen(schema["~standard"].validate(value), (result) => {
+  return chainAwaitable(schema["~standard"].validate(value), (result) => {
     if (result.issues === undefined) return result.value;
     const issues = result.issues.slice(0, ISSUES_SHOWN).map(issueText);
     throw fail(`${field} is invalid: ${issues.join("; ")}`);

@@ -24,7 +24,7 @@ import type { SyncAndAsyncTransact } from "../engine/library/transact-dispatcher
 import { createTransactDispatcher } from "../engine/library/transact-dispatcher.ts";
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
-import { addBatch, addJob } from "./add-job.ts";
+import { addJobBatch, addJob } from "./add-job.ts";
 import type { JobStore, JobTransaction } from "./job-store.ts";
 import { createJobsApi } from "./jobs.ts";
 import { createWorkflowsApi, workflowWriteOperations } from "./workflows/workflows.ts";
@@ -39,11 +39,14 @@ const INTERNAL_TRANSACTION_TRIES = 1000;
 export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
   return forwardMissingMembers(
     engine,
-    withJobs(withDatabaseArgumentChecks(engine), createArgumentCheckedTransact(engine)),
+    withJobAndWorkflowApis(
+      withDatabaseArgumentChecks(engine),
+      createArgumentCheckedTransact(engine),
+    ),
   );
 }
 
-export function withJobs(
+export function withJobAndWorkflowApis(
   db: DatabaseWithoutTransact,
   core: SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs>,
 ): Database {
@@ -54,8 +57,8 @@ export function withJobs(
     onClosing,
     data: () => (namespace === undefined ? db : coreNamespace(namespace)),
     transact: (run) => {
-      const place = { clock, namespace, isSync: false };
-      return forms.async((tx) => run(writerOf(tx, place), tx), {
+      const scope = { clock, namespace, isSync: false };
+      return forms.async((tx) => run(writerOf(tx, scope), tx), {
         tries: INTERNAL_TRANSACTION_TRIES,
       });
     },
@@ -63,9 +66,9 @@ export function withJobs(
       // Inside an asynchronous transaction, avoid the synchronous path, so that a nested
       // transaction fails in an embedded database as it does over the network.
       const sync = isInAsyncTransaction() ? undefined : core.sync;
-      const place = { clock, namespace, isSync: sync !== undefined };
-      if (sync !== undefined) return sync((tx) => run(writerOf(tx, place)));
-      return core.async(async (tx) => run(writerOf(tx, place)), {
+      const scope = { clock, namespace, isSync: sync !== undefined };
+      if (sync !== undefined) return sync((tx) => run(writerOf(tx, scope)));
+      return core.async(async (tx) => run(writerOf(tx, scope)), {
         tries: INTERNAL_TRANSACTION_TRIES,
       });
     },
@@ -123,14 +126,14 @@ function extend(
   ) => {
     return (...args: Args): unknown => {
       const store = storeOf(namespace);
-      const place = { clock: store.clock, namespace, isSync: calls === undefined };
-      const run = (): unknown => write(store, writerOf(tx, place), ...args);
+      const scope = { clock: store.clock, namespace, isSync: calls === undefined };
+      const run = (): unknown => write(store, writerOf(tx, scope), ...args);
       return calls === undefined ? run() : calls.watch(name, (async () => run())());
     };
   };
   const jobsIn = (namespace?: string) => ({
     add: bind("jobs.add", namespace, addJob),
-    batch: bind("jobs.batch", namespace, addBatch),
+    batch: bind("jobs.batch", namespace, addJobBatch),
   });
   const workflowsIn = (namespace?: string) => ({
     start: bind("workflows.start", namespace, workflowWriteOperations.start),
@@ -151,9 +154,9 @@ function extend(
 
 function writerOf(
   tx: SyncTransactionWithoutJobs | AsyncTransactionWithoutJobs,
-  place: { clock: DatabaseClock; namespace: string | undefined; isSync: boolean },
+  scope: { clock: DatabaseClock; namespace: string | undefined; isSync: boolean },
 ): JobTransaction {
-  const { clock, namespace, isSync } = place;
+  const { clock, namespace, isSync } = scope;
   return {
     now: clock.now(),
     isSync,

@@ -4,7 +4,7 @@
  */
 import { hostname, networkInterfaces } from "node:os";
 import type { NodeConnectionOptions } from "../cluster/connect-node.ts";
-import { hostAndPort } from "../log/jetstream/nats-address.ts";
+import { natsHostAndPort } from "../log/jetstream/nats-address.ts";
 import { defaultLogBytesMax } from "./config/nats-settings.ts";
 import { createCredentialsReader } from "./config/read-credentials.ts";
 import { checkClientTls } from "./config/read-tls.ts";
@@ -39,7 +39,7 @@ export function clusterJoinOptions(
 export function localNatsServer(servers: readonly string[]): string | undefined {
   const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const own = new Set([hostname(), "localhost", ...addresses.map(({ address }) => address)]);
-  const local = servers.map(hostAndPort).filter((server) => {
+  const local = servers.map(natsHostAndPort).filter((server) => {
     const host = server.replace(/:\d+$/, "").replaceAll(/[[\]]/g, "");
     return own.has(host) || own.has(host.split(".")[0] ?? "");
   });

@@ -12,7 +12,11 @@ import { BlockList, isIP } from "node:net";
 import type { LookupFunction } from "node:net";
 import { CronosError } from "../base/errors.ts";
 import { productVersion } from "../base/product-version.ts";
-import type { WebhookSender, WebhookPost, WebhookResponse } from "../engine/webhooks/webhook.ts";
+import type {
+  WebhookSender,
+  WebhookHttpRequest,
+  WebhookHttpResponse,
+} from "../engine/webhooks/webhook.ts";
 import type { Clock } from "../ports/clock.ts";
 import { findAllowedHost } from "./config/allowed-hosts.ts";
 import type { AllowedHost } from "./config/allowed-hosts.ts";
@@ -97,7 +101,11 @@ function familyOf(address: string): "ipv4" | "ipv6" {
   return address.includes(":") ? "ipv6" : "ipv4";
 }
 
-async function send(post: WebhookPost, agent: HttpAgent, clock: Clock): Promise<WebhookResponse> {
+async function send(
+  post: WebhookHttpRequest,
+  agent: HttpAgent,
+  clock: Clock,
+): Promise<WebhookHttpResponse> {
   const { url, body, timeoutMs, signal } = post;
   const headers = {
     ...post.headers,

@@ -4,14 +4,14 @@
  */
 import { createSocket } from "node:dgram";
 import { isError, systemErrorCode } from "../base/any-realm.ts";
-import type { SendPoints } from "../engine/series/standing/subscription-sender.ts";
+import type { PointSender } from "../engine/series/standing/subscription-sender.ts";
 
 const HTTP_MS_MAX = 30_000;
 /** The datagram size that fits in one packet on most networks. A single longer line exceeds it. */
 const DATAGRAM_BYTES = 1400;
 
 /** Rejects if the destination does not accept the points; over UDP this cannot be detected. */
-export const sendPoints: SendPoints = async (destination, { database, policy, lines }) => {
+export const sendPoints: PointSender = async (destination, { database, policy, lines }) => {
   const url = new URL(destination);
   try {
     if (url.protocol === "udp:") await sendDatagrams(url, lines);

@@ -14,7 +14,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { ReplicaVerification } from "../cluster/verify-replicas.ts";
 import type { AdminApi } from "../engine/admin/admin-api.ts";
 import type { ApiKeyOperations } from "../engine/operations/guarded-series-keys.ts";
-import type { SeriesAccess } from "../engine/operations/series-access.ts";
+import type { SeriesAccessControl } from "../engine/operations/series-access.ts";
 import type { TopicToBucketBindingManager } from "../engine/documents/bindings/document-bindings.ts";
 import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
 import type { BucketCallExecutor } from "../engine/documents/library/document-source.ts";
@@ -46,7 +46,7 @@ import type { RunningSettings } from "./running-settings.ts";
 import { ServerBackups } from "./server-backups.ts";
 import { buildServerStatus } from "./server-status.ts";
 import type { MonitorService } from "../engine/monitor/monitors.ts";
-import type { Webhooks } from "../engine/webhooks/webhooks.ts";
+import type { WebhookManager } from "../engine/webhooks/webhooks.ts";
 import { createWebhookSender } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
 import type { ShardControl } from "../sharding/shard-control.ts";
@@ -64,7 +64,7 @@ export interface ServerEngine extends StatsSource, RespEngine {
   readonly documentBindings?: TopicToBucketBindingManager;
   readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
   readonly monitors?: Pick<MonitorService, "of" | "recordRates">;
-  readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
+  readonly webhooks?: Pick<WebhookManager, "start" | "list" | "put" | "delete">;
   /**
    * The embedded database API, used for keys, ordered maps, namespaces, documents and workflows.
    */
@@ -73,7 +73,7 @@ export interface ServerEngine extends StatsSource, RespEngine {
   /** The service that stores time-series points. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
   readonly seriesKeys?: ApiKeyOperations;
-  readonly seriesAccess?: SeriesAccess;
+  readonly seriesAccess?: SeriesAccessControl;
   readonly queries?: Pick<QueryService, "run" | "registry">;
   readonly limits?: LimitEnforcer;
   /** Applies the settings that can change while the database is open. */

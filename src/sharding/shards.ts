@@ -23,7 +23,7 @@ import type { KeyspaceEventPublisher } from "../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../engine/keys/pubsub.ts";
 import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import type { StatsSource } from "../engine/common/metrics.ts";
-import type { OtherShards } from "../engine/parts/other-shards.ts";
+import type { CrossShardServices } from "../engine/parts/other-shards.ts";
 import type { ShardLocator } from "../engine/parts/shard-locations.ts";
 import type { ForwardedWrites } from "./points/forwarded-writes.ts";
 import { PointMover } from "./points/point-mover.ts";
@@ -63,7 +63,7 @@ import { SharedKeyTracking } from "./links/shared-key-tracking.ts";
 import { SharedChannels } from "./links/shared-channels.ts";
 import { SharedLimits } from "./links/shared-limits.ts";
 import { shareScripts } from "./links/shared-scripts.ts";
-import type { LuaScripts } from "../engine/scripts/scripts.ts";
+import type { LuaScriptService } from "../engine/scripts/scripts.ts";
 
 /** How long report() waits for another process's statistics. */
 const REPORT_MS_MAX = 2_000;
@@ -78,9 +78,9 @@ export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource 
   };
   readonly documents: DocumentService;
   readonly pubsub: PubSub;
-  readonly scripts: LuaScripts;
+  readonly scripts: LuaScriptService;
   readonly keyspaceEvents: KeyspaceEventPublisher;
-  shards: OtherShards | undefined;
+  shards: CrossShardServices | undefined;
 }
 
 export interface ShardsOptions extends Omit<ShardLinkManagerDependencies, "clock" | "time"> {
@@ -124,7 +124,7 @@ interface Calls {
   leaving(): void;
 }
 
-export class Shards implements OtherShards {
+export class Shards implements CrossShardServices {
   readonly links: ShardLinkManager;
   readonly routes: SlotRoutes;
   readonly branches: TransactionBranches;

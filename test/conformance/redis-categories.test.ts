@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 import { categoriesOf, commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { redisCategories } from "../../src/engine/operations/redis-categories.ts";
+import { redisAclCategories } from "../../src/engine/operations/redis-categories.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 
 /** These commands exist in Redis 7.2 but not in 7.0. */
@@ -36,5 +36,5 @@ test("categoriesOf() agrees with redis-server", async (t) => {
     ours,
     compared.map(({ name }) => [name, theirs.get(name)]),
   );
-  assert.deepEqual(await redis.acl("CAT"), redisCategories);
+  assert.deepEqual(await redis.acl("CAT"), redisAclCategories);
 });

@@ -11,8 +11,8 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
+import { openJetstreamLog } from "../../src/log/jetstream/jetstream-log.ts";
 import { openNatsLogStream } from "../../src/log/jetstream/nats-log-stream.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "../../src/log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../../src/log/jetstream/stream-config.ts";
@@ -49,7 +49,7 @@ logContract("JetstreamLog on SimulatedStream", async () => {
   const parts = { clock: new SimulatedClock(), random: new SeededRandom(1), epoch: epoch(9) };
   const stream = new SimulatedStream();
   let connection = stream.connect({ ...parts, faults: noFaults });
-  const open = () => openStreamLog({ ...parts, stream: connection });
+  const open = () => openJetstreamLog({ ...parts, stream: connection });
   let log = await open();
   return {
     log: () => log,
@@ -80,7 +80,7 @@ class Servers {
   constructor(program: string) {
     before(async () => {
       this.#cluster = await NatsCluster.start(program);
-      this.#connection = await connectNats(this.#cluster.addresses, longTimeoutOptions);
+      this.#connection = await connectNatsCluster(this.#cluster.addresses, longTimeoutOptions);
     });
     after(async () => {
       await this.#connection?.close();
@@ -103,7 +103,7 @@ class Servers {
   ) => {
     const place = { shard, replicas: 3, timeoutMs };
     const { stream } = await openNatsLogStream(must(this.#connection), place);
-    return openStreamLog({ stream, epoch: epoch(leadership), clock, random });
+    return openJetstreamLog({ stream, epoch: epoch(leadership), clock, random });
   };
 }
 

@@ -8,8 +8,8 @@ import { epoch, logIndex } from "../../src/base/ids.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import type { Log } from "../../src/log/log.ts";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
+import { openJetstreamLog } from "../../src/log/jetstream/jetstream-log.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import { StreamFollower } from "../../src/log/jetstream/stream-follower.ts";
 
@@ -33,14 +33,14 @@ test("a log on three servers is followed while each of them is killed", async (t
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program);
   t.after(() => cluster.stop());
-  const connection = await connectNats(cluster.addresses, longTimeoutOptions);
+  const connection = await connectNatsCluster(cluster.addresses, longTimeoutOptions);
   t.after(() => connection.close());
   const clock = new RealClock();
   const alive = clock.keepAlive();
   t.after(() => alive.cancel());
   const random = new RealRandom();
   const opened = await openNatsLogStream(connection, { shard, replicas });
-  const log = await openStreamLog({ stream: opened.stream, epoch: epoch(1), clock, random });
+  const log = await openJetstreamLog({ stream: opened.stream, epoch: epoch(1), clock, random });
   const stream = await NatsShardStream.open(connection, { shard, replicas });
   const follower = new StreamFollower({ stream, clock, from: logIndex(1) });
   let seen = 0;

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import type { Operation } from "../../src/engine/operations/operation.ts";
+import type { OperationDefinition } from "../../src/engine/operations/operation.ts";
 import { isWritingQuery } from "../../src/engine/operations/series-operations.ts";
 import { operationsByName } from "../../src/engine/operations/table.ts";
 import { encodeDataValue } from "../../src/protocols/grpc/messages/data-values.ts";
@@ -193,7 +193,7 @@ test("changes have the same audit entry over every protocol", async () => {
     const [text = ""] = await server.runAsAdmin({ http: ["GET /api/v1/changes?limit=1"] }, place);
     return text;
   };
-  const entries = new Map<Operation, Map<string, string>>();
+  const entries = new Map<OperationDefinition, Map<string, string>>();
   for (const { request, row } of offered.filter((each) => each.row.audit !== undefined)) {
     const byKind = entries.get(row) ?? new Map<string, string>();
     if (byKind.has(request.kind)) continue;

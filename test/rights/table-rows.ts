@@ -1,6 +1,6 @@
 /** Maps a request in any protocol to its row in the engine's operation table. */
 import { eventOperations } from "../../src/engine/operations/event-operations.ts";
-import type { Operation } from "../../src/engine/operations/operation.ts";
+import type { OperationDefinition } from "../../src/engine/operations/operation.ts";
 import { operationsByName } from "../../src/engine/operations/table.ts";
 import { operationOfRpc } from "../../src/protocols/grpc/messages/rpc-operations.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
@@ -11,12 +11,12 @@ import { documentOf } from "../support/documents-fixture.ts";
 import type { ProtocolRequest } from "./requests.ts";
 
 /** Returns the request's row, or undefined if it has none, as with RESP-only commands. */
-export function operationForRequest(request: ProtocolRequest): Operation | undefined {
+export function operationForRequest(request: ProtocolRequest): OperationDefinition | undefined {
   const row = candidateOf(request);
-  return row?.rule === undefined ? undefined : (row as Operation);
+  return row?.rule === undefined ? undefined : (row as OperationDefinition);
 }
 
-function candidateOf(request: ProtocolRequest): Partial<Operation> | undefined {
+function candidateOf(request: ProtocolRequest): Partial<OperationDefinition> | undefined {
   const { name } = request;
   switch (request.kind) {
     case "RESP command": {

@@ -10,7 +10,7 @@ import { backupToFile } from "../../src/cli/backup/make-backup.ts";
 import { verifyBackupFiles, restoreBackupFiles } from "../../src/cli/backup/restore-file.ts";
 import { PipelinedRespClient } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import { open } from "../../src/engine/open/open.ts";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import type { NatsAccount } from "../support/nats-account.ts";
@@ -66,7 +66,7 @@ async function countIn(files: readonly string[], to: string): Promise<number> {
 
 /** Deletes all streams, which resets the NATS servers to an empty state. */
 async function deleteStreams(nats: NatsAccount): Promise<void> {
-  const connection = await connectNats(nats.addresses, longTimeoutOptions);
+  const connection = await connectNatsCluster(nats.addresses, longTimeoutOptions);
   const { streams } = await jetstreamManager(connection, { timeout: 60_000 });
   for (const name of ["cronosdb-log-0", "cronosdb-log-0-lease"]) await streams.delete(name);
   await connection.close();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { jetstreamManager } from "@nats-io/jetstream";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -13,7 +13,7 @@ test("clusters with different names share no stream and no subject", async (t) =
   if (program === undefined) return;
   const nats = await openNatsAccount(program);
   t.after(() => nats.stop());
-  const observer = await connectNats(nats.addresses, longTimeoutOptions);
+  const observer = await connectNatsCluster(nats.addresses, longTimeoutOptions);
   t.after(() => observer.close());
   const seen = new Set<string>();
   // Avoid ">", or requests to absent nodes would find a subscriber and time out.

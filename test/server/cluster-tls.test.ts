@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
@@ -57,18 +57,18 @@ test("a node presents its certificate to NATS and rejects untrusted servers", as
   assert.doesNotMatch(end.stderr, /cannot be reached/);
 });
 
-test("connectNats() does not fall back to plain text when TLS is requested", async (t) => {
+test("connectNatsCluster() does not fall back to plain text when TLS is requested", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await openNatsAccount(program);
   t.after(() => nats.stop());
   const [address = ""] = nats.addresses;
   await assert.rejects(
-    connectNats([`tls://${address}`], longTimeoutOptions),
+    connectNatsCluster([`tls://${address}`], longTimeoutOptions),
     /does not support 'tls'/,
   );
   await assert.rejects(
-    connectNats([address], { ...longTimeoutOptions, tls: {} }),
+    connectNatsCluster([address], { ...longTimeoutOptions, tls: {} }),
     /does not support 'tls'/,
   );
 });

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { MongoClient } from "mongodb";
 import { createClient } from "redis";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -46,7 +46,7 @@ test("a cluster accepts transactions and documents as large as a single server d
   assert.deepEqual(await redis.multi().set("a", text).set("b", text).exec(), ["OK", "OK"]);
 
   // The log is trimmed past these rows, so a new node must copy them.
-  const connection = await connectNats([broker.address], longTimeoutOptions);
+  const connection = await connectNatsCluster([broker.address], longTimeoutOptions);
   t.after(() => connection.close());
   const { streams } = await jetstreamManager(connection);
   const trimmed = async () => {

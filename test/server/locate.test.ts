@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../support/sharded-topics.ts";
 import { RpcClient } from "../../src/client/rpc-client.ts";
-import { fieldOf } from "../../src/engine/operations/operation.ts";
+import { readUnvalidatedField } from "../../src/engine/operations/operation.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
 import { decodeDataValue, encodeDataValue } from "../../src/protocols/grpc/messages/data-values.ts";
@@ -23,7 +23,7 @@ test("Locate returns the owners of the data that its user may access, unless lim
   };
   const topics = ["own", "secret", "own-missing", "own-divided"].map((name) => ["topic", "", name]);
   const located = await locate([...topics, ["map", "", ""], ["bucket", "missing", "own"]]);
-  assert.deepEqual(fieldOf(located, "owners"), [2, -1, -1, -1, 0, -1]);
+  assert.deepEqual(readUnvalidatedField(located, "owners"), [2, -1, -1, -1, 0, -1]);
   for (const wrong of [["topic"], [["table", "", "own"]], Array(1_001).fill(topics[0])]) {
     await assert.rejects(locate(wrong), { code: "INVALID_ARGUMENT" });
   }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sendNodeRequest } from "../../src/cluster/node-request.ts";
 import { NatsPeerMessaging } from "../../src/cluster/nats-peers.ts";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -16,7 +16,7 @@ test("a leader hands over on request and becomes a follower", async (t) => {
   const cluster = await ServerCluster.start(await openNatsAccount(program), {
     flags: longLeaseFlags,
   });
-  const connection = await connectNats(cluster.nats.addresses, longTimeoutOptions);
+  const connection = await connectNatsCluster(cluster.nats.addresses, longTimeoutOptions);
   t.after(async () => {
     await connection.close();
     await cluster.close();

@@ -8,7 +8,7 @@
 import { crc32 } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
 import { SEQUENCES_PER_FENCE } from "../../src/log/jetstream/fence.ts";
-import { isFence } from "../../src/log/jetstream/message.ts";
+import { isFenceMessage } from "../../src/log/jetstream/message.ts";
 import type { StreamMessage } from "../../src/log/jetstream/shard-stream.ts";
 import { decodeMutations } from "../../src/log/mutation-codec.ts";
 import { decodeRecord } from "../../src/log/record.ts";
@@ -69,7 +69,7 @@ export class LogVersions {
   add(message: StreamMessage): void {
     let { fence } = must(this.#stored.at(-1));
     const isVoid = fence > 0 && message.sequence < fence + SEQUENCES_PER_FENCE;
-    if (!isVoid && isFence(message)) fence = message.sequence;
+    if (!isVoid && isFenceMessage(message)) fence = message.sequence;
     else if (!isVoid) this.#addRecord(message, fence);
     this.#stored.push({ fence, head: this.head });
   }

@@ -3,7 +3,7 @@
  * for seconds, which the default timeouts would treat as a failure.
  */
 
-/** Options with a long timeout, for connectNats() and similar functions. */
+/** Options with a long timeout, for connectNatsCluster() and similar functions. */
 export const longTimeoutOptions = { timeoutMs: 10_000 } as const;
 
 /** The lease in tests that never kill or pause a leader. A handover does not wait for it. */

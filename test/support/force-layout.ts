@@ -3,7 +3,7 @@ import { must } from "../../src/base/assert.ts";
 import { DocumentService } from "../../src/engine/documents/documents.ts";
 import { andThen } from "../../src/engine/documents/maybe-promise.ts";
 import { bucketsInPipeline } from "../../src/engine/operations/pipeline-resources.ts";
-import type { CallContext } from "../../src/engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { hashedKeyPattern } from "../../src/models/documents/placement.ts";
 import { ShardedDocuments } from "../../src/sharding/documents/sharded-documents.ts";
@@ -52,7 +52,7 @@ function hasUnique(indexes: readonly { readonly isUnique?: boolean | undefined }
 
 function gather(
   documents: DocumentService,
-  context: CallContext,
+  context: SessionCallContext,
   name: string,
 ): Promise<void> | undefined {
   if (name === "" || !documents.findBucket(context, name)?.layout.key) return undefined;

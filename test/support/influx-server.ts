@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { FastifyInstance } from "fastify";
 import fastify from "fastify";
-import type { SeriesAccess } from "../../src/engine/operations/series-access.ts";
+import type { SeriesAccessControl } from "../../src/engine/operations/series-access.ts";
 import type { UserStore } from "../../src/engine/auth/users.ts";
 import { influxQueryRoutes } from "../../src/protocols/http/influx/query-routes.ts";
 import { RequestTracker } from "../../src/protocols/http/influx/request-tracker.ts";
@@ -14,7 +14,7 @@ import type { DroppedSamples } from "../../src/protocols/http/influx/dropped-sam
 
 export async function influxServer(limits: Parameters<typeof openQueryFixture>[2] = {}): Promise<{
   readonly server: FastifyInstance;
-  readonly access: SeriesAccess;
+  readonly access: SeriesAccessControl;
   readonly users: UserStore;
   readonly clock: SimulatedClock;
   readonly dropped: readonly DroppedSamples[];

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { logIndex } from "../../src/base/ids.ts";
 import { openOnDiskBaseTree } from "../../src/engine/open/open-file-tree.ts";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../../src/log/jetstream/shard-stream.ts";
 import { StreamFollower } from "../../src/log/jetstream/stream-follower.ts";
@@ -22,7 +22,7 @@ export async function hashNodeRows(
   servers: readonly string[],
   directories: readonly string[],
 ): Promise<readonly string[]> {
-  const connection = await connectNats(servers, longTimeoutOptions);
+  const connection = await connectNatsCluster(servers, longTimeoutOptions);
   try {
     const stream = await NatsShardStream.open(connection, {
       ...longTimeoutOptions,

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultEngineSettings, queryLimits } from "../../src/engine/common/settings.ts";
-import { SeriesUsers } from "../../src/engine/series/access/series-users.ts";
+import { SeriesUserManager } from "../../src/engine/series/access/series-users.ts";
 import { UserStore } from "../../src/engine/auth/users.ts";
 import { executeSelect } from "../../src/influxql/execute-select.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
-import { SeriesAccess } from "../../src/engine/operations/series-access.ts";
-import { SeriesApiKeys } from "../../src/engine/series/access/series-keys.ts";
+import { SeriesAccessControl } from "../../src/engine/operations/series-access.ts";
+import { SeriesApiKeyStore } from "../../src/engine/series/access/series-keys.ts";
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
-import { QueryMemory } from "../../src/engine/series/results/query-memory.ts";
+import { QueryMemoryBudget } from "../../src/engine/series/results/query-memory.ts";
 import { QueryService } from "../../src/engine/series/statements/query-service.ts";
 import type { SelectExecutor } from "../../src/engine/series/statements/select-statements.ts";
 import type { QueryRequest } from "../../src/engine/series/statements/statement-run.ts";
@@ -25,7 +25,7 @@ import type { TestShard } from "./test-shard.ts";
 export interface QueryFixture extends TestShard {
   readonly models: SeriesModels;
   readonly writes: SeriesWriteService;
-  readonly access: SeriesAccess;
+  readonly access: SeriesAccessControl;
   readonly users: UserStore;
   readonly queries: QueryService;
   readonly write: (lines: string) => Promise<void>;
@@ -46,17 +46,17 @@ export async function openQueryFixture(
   const writes = new SeriesWriteService({ shard, clock, models });
   const random = new SeededRandom(1);
   const users = new UserStore(shard, random);
-  const keys = new SeriesApiKeys({ shard, random, models });
-  const access = new SeriesAccess({ users, keys, catalog: models.catalog, clock });
+  const keys = new SeriesApiKeyStore({ shard, random, models });
+  const access = new SeriesAccessControl({ users, keys, catalog: models.catalog, clock });
   const queries: QueryService = new QueryService({
     ...parts,
     random,
-    access: { users: new SeriesUsers(users, models.catalog), keys },
+    access: { users: new SeriesUserManager(users, models.catalog), keys },
     models,
     select,
     write: (request) => writes.write(request),
     limits: { ...queryLimits(defaultEngineSettings), ...limits },
-    memory: new QueryMemory(limits.memoryBytes ?? 0),
+    memory: new QueryMemoryBudget(limits.memoryBytes ?? 0),
     stats: () => seriesStatistics(models, queries.registry),
     diagnostics: () => [],
   });

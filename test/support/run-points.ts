@@ -1,10 +1,13 @@
 /** Feeds points to an InfluxQL function and collects the points that it emits. */
-import type { FieldValue, PointFunction } from "../../src/influxql/functions/point-function.ts";
+import type {
+  FieldValue,
+  PointStreamTransform,
+} from "../../src/influxql/functions/point-function.ts";
 import { runWithoutPausing } from "../../src/influxql/select/plan/pacer.ts";
 
 export type TestPoint = readonly [time: bigint, value: FieldValue];
 
-export function runPoints(made: PointFunction, points: readonly TestPoint[]): TestPoint[] {
+export function runPoints(made: PointStreamTransform, points: readonly TestPoint[]): TestPoint[] {
   const result: TestPoint[] = [];
   const emit = (time: bigint, value: FieldValue): void => void result.push([time, value]);
   for (const [time, value] of points) made.push(time, value, emit);

@@ -2,7 +2,7 @@
 import { open } from "../../src/engine/open/open.ts";
 import type { MemoryDatabase } from "../../src/engine/open/open.ts";
 import { localQueryCaller } from "../../src/engine/series/results/query-caller.ts";
-import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
+import type { PointSender } from "../../src/engine/series/standing/subscription-sender.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { encodeJsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
 import { nextTick } from "./test-shard.ts";
@@ -23,7 +23,7 @@ export interface SeriesEngine {
   at(seconds: number): string;
 }
 
-export async function openSeriesEngine(sendPoints?: SendPoints): Promise<SeriesEngine> {
+export async function openSeriesEngine(sendPoints?: PointSender): Promise<SeriesEngine> {
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
   const engine = await open(":memory:", { warn, ...(sendPoints && { sendPoints }) });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
-import { StoredSelectData, TagCache } from "../../src/engine/series/state/stored-select-data.ts";
+import { StorageDataSource, TagCache } from "../../src/engine/series/state/stored-select-data.ts";
 import { fieldType } from "../../src/models/series/columns/field-type.ts";
 import type { SeriesLocation } from "../../src/models/series/columns/series-scan.ts";
 import type { Shard } from "../../src/shard/shard.ts";
@@ -17,7 +17,7 @@ export interface SeriesFixture {
   readonly b: SeriesLocation;
   write(place: SeriesLocation, time: bigint): Promise<void>;
   /** Returns a snapshot of the stored data. */
-  data(): StoredSelectData;
+  data(): StorageDataSource;
 }
 
 export async function openSeriesFixture(): Promise<SeriesFixture> {
@@ -52,7 +52,7 @@ export async function openSeriesFixture(): Promise<SeriesFixture> {
     data: () => {
       const snapshot = shard.snapshot();
       const points = storage.view();
-      return new StoredSelectData({ models, tags: new TagCache(index), snapshot, points });
+      return new StorageDataSource({ models, tags: new TagCache(index), snapshot, points });
     },
   };
 }

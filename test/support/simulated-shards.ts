@@ -8,7 +8,7 @@ import { must } from "../../src/base/assert.ts";
 import { hashSlotOfKey } from "../../src/base/crc16.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
-import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
+import type { PointSender } from "../../src/engine/series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import type { RelayLink } from "../../src/protocols/mongo/relay-link.ts";
 import type { BalancerMode } from "../../src/sharding/placement/load-balancer.ts";
@@ -46,7 +46,7 @@ export interface SimulatedShardsOptions {
   /** The maximum network delay. If it is 0, replies arrive without advancing the clock. */
   readonly delayMsMax?: number;
   readonly settings?: Partial<EngineSettings>;
-  readonly sendPoints?: SendPoints;
+  readonly sendPoints?: PointSender;
 }
 
 /** The state of a shard that survives a restart of its process. */

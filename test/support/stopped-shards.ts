@@ -7,7 +7,7 @@ import { alignShards } from "../../src/sharding/offline/align-shards.ts";
 import type { AlignShardsDependencies } from "../../src/sharding/offline/align-shards.ts";
 import { shardDirectory } from "../../src/engine/layout/directories.ts";
 import { withStoppedShards } from "../../src/sharding/offline/stopped-shards.ts";
-import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../../src/log/jetstream/jetstream-log.ts";
 import type { Log } from "../../src/log/log.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -32,7 +32,9 @@ export class StoppedNode {
       await disk.makeDirectory(shardDirectory("data", shard));
       await node.file(shard).write({ log: "today" });
       const { log: stream } = await node.connect(shard);
-      node.logs.push(await node.until(openStreamLog({ stream, clock, random, epoch: epoch(1) })));
+      node.logs.push(
+        await node.until(openJetstreamLog({ stream, clock, random, epoch: epoch(1) })),
+      );
     }
     return node;
   }

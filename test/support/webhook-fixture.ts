@@ -2,9 +2,9 @@
 import type { TestContext } from "node:test";
 import type {
   WebhookSender,
-  WebhookPost,
-  WebhookResponse,
-  WebhookRequest,
+  WebhookHttpRequest,
+  WebhookHttpResponse,
+  WebhookDefinitionInput,
 } from "../../src/engine/webhooks/webhook.ts";
 import { EngineFixture } from "./engine-fixture.ts";
 
@@ -13,16 +13,16 @@ export const webhookName = { topic: "t", group: "g" };
 export const url = "https://a.example/hook/7?token=x";
 
 export class FakeWebhookReceiver implements WebhookSender {
-  readonly posts: WebhookPost[] = [];
+  readonly posts: WebhookHttpRequest[] = [];
   /** The responses to the next posts. Once they are used up, posts get status 204. */
-  readonly answers: (Partial<WebhookResponse> | Error | "none")[] = [];
+  readonly answers: (Partial<WebhookHttpResponse> | Error | "none")[] = [];
   host = "a.example";
 
   refusalOf({ host }: URL): string | undefined {
     return host === this.host ? undefined : `${host} is not allowed`;
   }
 
-  async post(post: WebhookPost): Promise<WebhookResponse> {
+  async post(post: WebhookHttpRequest): Promise<WebhookHttpResponse> {
     this.posts.push(post);
     const answer = this.answers.shift();
     if (answer instanceof Error) throw answer;
@@ -41,7 +41,7 @@ export async function startWebhookFixture(t: TestContext) {
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 4 } });
   const receiver = new FakeWebhookReceiver();
   db.engine.webhooks.start(receiver);
-  const put = (more: Partial<WebhookRequest> = {}) => {
+  const put = (more: Partial<WebhookDefinitionInput> = {}) => {
     return db.engine.webhooks.put(unrestrictedCaller, webhookName, { url, ...more });
   };
   const publish = async (id: string): Promise<void> => {

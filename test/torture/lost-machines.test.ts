@@ -8,7 +8,7 @@ import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { verifyReplicasMatch } from "../../src/cli/cluster/remote-cluster.ts";
 import { collectBrokerReport } from "../../src/cluster/broker-report.ts";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { DocumentBank } from "../support/document-bank.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -31,7 +31,7 @@ const valueOf = (key: string): string => key.padEnd(20_000, "x");
 
 /** Returns the servers that have a current copy of each stream. */
 async function currentCopies({ addresses: servers }: NatsCluster): Promise<string[][]> {
-  const connection = await connectNats(servers);
+  const connection = await connectNatsCluster(servers);
   const place = { servers, shard: "0", shardCount: () => SHARDS };
   const { streams } = await collectBrokerReport(connection, place).finally(() =>
     connection.close(),

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
+import type { PointSender } from "../../src/engine/series/standing/subscription-sender.ts";
 import { open as openEngine, openWithClock } from "../../src/engine/open/open.ts";
 import { open } from "../../src/index.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -99,7 +99,7 @@ test("text and geo indexes without entries are built, and queries work during th
 
 test("continuous queries, subscriptions and bindings without a user keep running", async (t) => {
   const sent: string[] = [];
-  const sendPoints: SendPoints = async (_destination, { lines }) => void sent.push(lines);
+  const sendPoints: PointSender = async (_destination, { lines }) => void sent.push(lines);
   const db = await open(unpack(t, "series-work"), { sendPoints });
   await checkSeries(db, sent);
   await db.close();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { jetstreamManager } from "@nats-io/jetstream";
-import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import { longTimeoutOptions } from "../../test/support/cluster-deadlines.ts";
 import { requireServer } from "../../test/support/real-server.ts";
@@ -26,7 +26,7 @@ test("SharedBrokers gives each test an account, and runs only while it is needed
       process.env = environment;
       const { addresses } = await openNatsAccount("unused");
       used.push(addresses);
-      const connection = await connectNats(addresses, longTimeoutOptions);
+      const connection = await connectNatsCluster(addresses, longTimeoutOptions);
       t.after(() => connection.close());
       const manager = await jetstreamManager(connection, { timeout: longTimeoutOptions.timeoutMs });
       assert.deepEqual(await manager.streams.names().next(), []);
@@ -36,5 +36,5 @@ test("SharedBrokers gives each test an account, and runs only while it is needed
   }
   const [first = [], second = []] = used;
   assert.equal(first[0]?.split("@")[1], second[0]?.split("@")[1], "The servers are the same");
-  await assert.rejects(connectNats(first), /connection refused/);
+  await assert.rejects(connectNatsCluster(first), /connection refused/);
 });

@@ -6,7 +6,7 @@ import type { Shard } from "../../shard/shard.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { unrestrictedUserState, initialUserState } from "./access.ts";
 import { formatUserAsAclRules } from "./rules.ts";
-import { userPrincipal } from "../series/access/series-principal.ts";
+import { principalForAccount } from "../series/access/series-principal.ts";
 import { isSeriesOnlyUser } from "../series/access/series-users.ts";
 import { UserStore } from "./users.ts";
 import type { Account } from "./users.ts";
@@ -164,7 +164,7 @@ test("UserStore: a stored administrator remains one when commands are added", as
     await shard.execute((tx) => tx.put(`A${name}`, Buffer.from(row)));
   }
   const users = new UserStore(shard, new SeededRandom(1));
-  const administrators = users.all.filter((account) => userPrincipal(account).isAdmin);
+  const administrators = users.all.filter((account) => principalForAccount(account).isAdmin);
   assert.deepEqual(
     administrators.map(({ name }) => name),
     ["default", "old"],

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -29,7 +29,7 @@ class World {
     const { clock } = this;
     const stream = this.#stream.connect({ clock, random: this.#random, faults: noFaults });
     const own = { stream, clock, random: this.#random, epoch: epoch(++this.#epoch) };
-    const log = await untilSettled(clock, openStreamLog(own));
+    const log = await untilSettled(clock, openJetstreamLog(own));
     for (let left = count; left > 0; left--) {
       const record = { index: logIndex(log.head + 1), time: clock.now(), epoch: own.epoch };
       await untilSettled(clock, log.append({ ...record, chunks: [Buffer.alloc(68)] }));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../../log/jetstream/jetstream-log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { encodeBackup } from "./encode-backup.ts";
@@ -14,7 +14,7 @@ test("clusterLogBackupBlocks() can end at any record, including the one before t
   const random = new SeededRandom(1);
   const stream = new SimulatedStream().connect({ clock, random, faults: noFaults });
   const options = { stream, clock, random, epoch: epoch(1), begin: { index: 10, crc: 77 } };
-  const writer = await untilSettled(clock, openStreamLog(options));
+  const writer = await untilSettled(clock, openJetstreamLog(options));
   const log = { stream, wholeFrom: 0, newest: 0, release: () => {} };
   const read = async (after: number, to: number) => {
     const extent = await untilSettled(clock, readLogExtent(log, clock, to));

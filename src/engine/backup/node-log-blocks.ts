@@ -2,8 +2,8 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
-import { loadFencedRunsFromTail } from "../../log/jetstream/fenced-runs.ts";
-import type { FencedRuns } from "../../log/jetstream/fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "../../log/jetstream/fenced-runs.ts";
+import type { RecordSequenceMap } from "../../log/jetstream/fenced-runs.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";
 import { endOfLog, readTail } from "../../log/jetstream/stream-tail.ts";
 import { encodedRecordView } from "../../log/record.ts";
@@ -24,7 +24,7 @@ const emptyLogPosition: LogPosition = { index: 0, chain: 0, time: 0, epoch: epoc
 /** The range of records that the log currently contains. */
 export interface LogExtent {
   /** The ranges of valid records in the NATS stream, or undefined if the stream is new. */
-  readonly runs: FencedRuns | undefined;
+  readonly runs: RecordSequenceMap | undefined;
   /** The newest record. Its time and epoch are 0 if it predates the stream. */
   readonly head: LogPosition;
   /** The extent contains every record written up to this time. */
@@ -45,7 +45,7 @@ export async function readLogExtent(
       const { index, crc: chain } = endOfLog(tail);
       const head = tail.head ? positionAfter(tail.head) : { ...emptyLogPosition, index, chain };
       if (index >= known)
-        return { runs: await loadFencedRunsFromTail(stream, clock, tail), head, time };
+        return { runs: await loadRecordSequenceMapFromTail(stream, clock, tail), head, time };
       problem = `it ends with record ${index}, before ${known}`;
     } catch (error) {
       // Poll again after a temporary error. OUT_OF_RANGE means that the log was trimmed during the

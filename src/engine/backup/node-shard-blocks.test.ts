@@ -7,7 +7,7 @@ import { CronosError } from "../../base/errors.ts";
 import { epoch, logIndex, wallTimeMs } from "../../base/ids.ts";
 import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import { nodeStateFile } from "../../cluster/node-file.ts";
-import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -56,7 +56,7 @@ class World {
     const random = this.#random;
     for (const stream of this.#skews.map(() => new SimulatedStream())) {
       const own = stream.connect({ clock, random, faults: noFaults });
-      const opening = openStreamLog({ stream: own, clock, random, epoch: epoch(1) });
+      const opening = openJetstreamLog({ stream: own, clock, random, epoch: epoch(1) });
       this.leaders.push({ stream, log: await untilSettled(clock, opening), index: 0, time: 0 });
     }
     return this;

@@ -21,7 +21,7 @@ import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import { executeReadPlan } from "../../models/documents/plan/scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { ScanRequest } from "./document-calls.ts";
 import { TimeSlicedCursor } from "./document-cursor.ts";
 import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
@@ -39,7 +39,7 @@ import { resolveViews, viewDepthError, VIEW_DEPTH_MAX, expandView } from "./view
 
 export function runAggregation(
   given: DocumentReadDependencies & UpdateDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: AggregateRequest,
 ): MaybePromise<DocumentCursor> {
   const { use } = given;
@@ -68,7 +68,7 @@ export function runAggregation(
  */
 export function distinctValuesOfPipeline(
   given: DocumentReadDependencies & UpdateDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: AggregateRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
   const { path, maxTimeMs, allowDiskUse } = request;
@@ -82,7 +82,7 @@ export function distinctValuesOfPipeline(
 /** Scans a bucket on behalf of a stage such as $lookup whose pipeline runs on another shard. */
 export function scanDocuments(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: ScanRequest,
 ): DocumentCursor {
   const known = parts.buckets.find(context.view(), context, request.bucket);
@@ -121,7 +121,7 @@ export interface CompiledAggregate {
 
 export function compileAggregate(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: AggregateRequest,
 ): CompiledAggregate {
   const { buckets } = parts;
@@ -164,11 +164,11 @@ interface RunOptions extends Omit<CompiledAggregate, "asked"> {
 
 class PipelineRun {
   readonly #parts: VectorSearchDependencies;
-  readonly #context: CallContext;
+  readonly #context: SessionCallContext;
   readonly #options: RunOptions;
   #bucket: Bucket | undefined;
 
-  constructor(parts: VectorSearchDependencies, context: CallContext, options: RunOptions) {
+  constructor(parts: VectorSearchDependencies, context: SessionCallContext, options: RunOptions) {
     this.#parts = parts;
     this.#context = context;
     this.#options = options;

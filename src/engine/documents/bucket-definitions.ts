@@ -12,7 +12,7 @@ import { defaultBucketSettings } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import { bucketNotFoundError } from "./buckets.ts";
 import type { BucketManager } from "./buckets.ts";
 import type { BucketInfo, BucketOptions } from "./documents-api.ts";
@@ -28,7 +28,7 @@ export class BucketDefinitionService {
   }
 
   /** Throws NamespaceExists if the bucket already exists with different options. */
-  createBucket(context: CallContext, name: string, options: BucketOptions = {}): void {
+  createBucket(context: SessionCallContext, name: string, options: BucketOptions = {}): void {
     const settings = settingsOf(options);
     const namespace = this.#buckets.namespaceToWrite(context);
     const view = viewDefinitionOf(settings);
@@ -64,13 +64,13 @@ export class BucketDefinitionService {
     });
   }
 
-  listBuckets(context: CallContext): readonly BucketInfo[] {
+  listBuckets(context: SessionCallContext): readonly BucketInfo[] {
     const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return [];
     return Array.from(this.#buckets.catalog.list(context.view(), namespace.id), infoOf);
   }
 
-  findBucket(context: CallContext, name: string): BucketInfo | undefined {
+  findBucket(context: SessionCallContext, name: string): BucketInfo | undefined {
     const namespace = this.#buckets.namespaceOf(context);
     const { catalog } = this.#buckets;
     const bucket = namespace && catalog.find(context.view(), namespace.id, name);
@@ -78,7 +78,7 @@ export class BucketDefinitionService {
   }
 
   /** Changes the validator, its level and its action. */
-  changeBucket(context: CallContext, name: string, options: BucketOptions): void {
+  changeBucket(context: SessionCallContext, name: string, options: BucketOptions): void {
     const given = Object.entries(options).filter(([, value]) => value !== undefined);
     this.#write(context, name, (tx, bucket) => {
       if (viewDefinitionOf(bucket.settings) !== undefined)
@@ -96,7 +96,7 @@ export class BucketDefinitionService {
   }
 
   /** Deletes a bucket and its indexes immediately. Returns false if the bucket did not exist. */
-  dropBucket(context: CallContext, name: string): boolean {
+  dropBucket(context: SessionCallContext, name: string): boolean {
     const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return false;
     return context.write((tx) => {
@@ -111,13 +111,13 @@ export class BucketDefinitionService {
    * Marks a bucket as removed, so that only purgeBucket() accepts it. Throws NamespaceNotFound if
    * it does not exist.
    */
-  removeBucket(context: CallContext, name: string): void {
+  removeBucket(context: SessionCallContext, name: string): void {
     this.#write(context, name, (tx, bucket) => {
       this.#buckets.catalog.save(tx, { ...bucket, isRemoved: true });
     });
   }
 
-  purgeBucket(context: CallContext, name: string): void {
+  purgeBucket(context: SessionCallContext, name: string): void {
     const namespace = context.namespace;
     context.write((tx) => {
       const bucket = this.#buckets.catalog.find(tx, namespace.id, name);
@@ -132,7 +132,7 @@ export class BucketDefinitionService {
    * and `dropsTarget` is false.
    */
   renameBucket(
-    context: CallContext,
+    context: SessionCallContext,
     name: string,
     to: { readonly namespace: string; readonly bucket: string; readonly dropsTarget: boolean },
   ): void {
@@ -160,7 +160,7 @@ export class BucketDefinitionService {
   }
 
   /** Drops all buckets of the call's namespace. */
-  dropAll(context: CallContext): void {
+  dropAll(context: SessionCallContext): void {
     const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return;
     context.write((tx) => {
@@ -183,7 +183,7 @@ export class BucketDefinitionService {
   }
 
   #write(
-    context: CallContext,
+    context: SessionCallContext,
     name: string,
     work: (tx: Transaction, bucket: Bucket) => void,
   ): void {

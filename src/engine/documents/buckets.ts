@@ -29,7 +29,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
@@ -74,7 +74,7 @@ export class BucketManager {
   }
 
   /** Returns the call's namespace, or undefined if it does not exist. */
-  namespaceOf(context: CallContext): SessionNamespace | undefined {
+  namespaceOf(context: SessionCallContext): SessionNamespace | undefined {
     try {
       return context.namespace;
     } catch (error) {
@@ -84,7 +84,11 @@ export class BucketManager {
   }
 
   /** Returns the namespace with this name, or undefined if it does not exist. */
-  namespaceNamed(view: ReadView, context: CallContext, name: string): SessionNamespace | undefined {
+  namespaceNamed(
+    view: ReadView,
+    context: SessionCallContext,
+    name: string,
+  ): SessionNamespace | undefined {
     try {
       return context.namespaces.find(view, name);
     } catch (error) {
@@ -98,7 +102,10 @@ export class BucketManager {
   /**
    * Returns the namespace to write to, and creates it if necessary. Must be called before write().
    */
-  namespaceToWrite(context: CallContext, name: string = context.namespaceName): SessionNamespace {
+  namespaceToWrite(
+    context: SessionCallContext,
+    name: string = context.namespaceName,
+  ): SessionNamespace {
     const isOwn = name === context.namespaceName;
     const find = (): SessionNamespace | undefined => {
       return isOwn ? this.namespaceOf(context) : this.namespaceNamed(context.view(), context, name);
@@ -115,7 +122,7 @@ export class BucketManager {
   /**
    * Looks up a bucket in the call's namespace. Throws if the bucket is being removed or is a view.
    */
-  find(view: ReadView, context: CallContext, name: string): Bucket | undefined {
+  find(view: ReadView, context: SessionCallContext, name: string): Bucket | undefined {
     const namespace = this.namespaceOf(context);
     return namespace && this.findIn(view, namespace, name);
   }
@@ -136,7 +143,7 @@ export class BucketManager {
   }
 
   /** Like find(), but throws NamespaceNotFound if the bucket does not exist. */
-  get(view: ReadView, context: CallContext, name: string): Bucket {
+  get(view: ReadView, context: SessionCallContext, name: string): Bucket {
     const bucket = this.find(view, context, name);
     if (bucket === undefined) throw bucketNotFoundError(`${context.namespaceName}.${name}`);
     return bucket;

@@ -20,7 +20,7 @@ import {
 import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type {
   BucketDefinitionChange,
@@ -90,7 +90,7 @@ function numberOf(token: string): number {
   return Number.parseInt(token.slice(0, 12), 16);
 }
 
-export function watchedScopeOf(context: CallContext, request: WatchRequest): WatchedScope {
+export function watchedScopeOf(context: SessionCallContext, request: WatchRequest): WatchedScope {
   return request.isEverywhere === true
     ? encodeWatchedScope()
     : encodeWatchedScope(context.namespaceName, request.bucket);
@@ -98,7 +98,7 @@ export function watchedScopeOf(context: CallContext, request: WatchRequest): Wat
 
 export class BucketChangeFeed implements ChangeFeed {
   readonly #parts: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier };
-  readonly #context: CallContext;
+  readonly #context: SessionCallContext;
   readonly #request: WatchRequest;
   readonly #namespace: string;
   readonly #scope: WatchedScope;
@@ -119,7 +119,7 @@ export class BucketChangeFeed implements ChangeFeed {
 
   constructor(
     parts: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier },
-    context: CallContext,
+    context: SessionCallContext,
     request: WatchRequest & { readonly first?: number | undefined },
   ) {
     this.#parts = parts;

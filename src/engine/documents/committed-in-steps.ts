@@ -4,14 +4,14 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isPartlyApplied, partlyAppliedError } from "../../base/outcome.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 
 /**
  * Waits until the last step is durable. Otherwise the protocol would report the loss of that step
  * as a refusal of the whole call, and the client would repeat the earlier steps.
  */
 export async function awaitMultiCommitWrite<T>(
-  context: CallContext,
+  context: SessionCallContext,
   steps: Promise<T>,
   hasWritten: () => boolean,
 ): Promise<T> {

@@ -9,7 +9,7 @@ import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import type {
   AggregateRequest,
@@ -36,7 +36,10 @@ export type DistinctRequest = FindRequest & { readonly path: string };
 export type ScanRequest = BaseBucketRequest & { readonly node: FilterNode };
 export type BackfillIndexesRequest = BaseBucketRequest & { readonly definition: Buffer };
 
-type Call<Request, Result> = (context: CallContext, request: Request) => MaybePromise<Result>;
+type Call<Request, Result> = (
+  context: SessionCallContext,
+  request: Request,
+) => MaybePromise<Result>;
 
 export interface RoutableDocumentOperations {
   readonly stats: Call<BaseBucketRequest, BucketStats>;
@@ -62,7 +65,7 @@ export interface RoutableDocumentOperations {
  * The body of an atomic operation, which makes document calls in `context`. It may run more than
  * once.
  */
-export type AtomicCallback<T> = (context: CallContext) => MaybePromise<T>;
+export type AtomicCallback<T> = (context: SessionCallContext) => MaybePromise<T>;
 
 export interface WriteBatchTask<T> {
   readonly run: () => MaybePromise<T>;
@@ -75,10 +78,14 @@ export interface DocumentRouter {
   readonly calls: RoutableDocumentOperations;
   /** Methods without a comment are described in documents.ts. */
   whenDefined(): Promise<void> | undefined;
-  batching<T>(context: CallContext, work: WriteBatchTask<T>): MaybePromise<T>;
-  atomically<T>(context: CallContext, bucket: string, work: AtomicCallback<T>): MaybePromise<T>;
+  batching<T>(context: SessionCallContext, work: WriteBatchTask<T>): MaybePromise<T>;
+  atomically<T>(
+    context: SessionCallContext,
+    bucket: string,
+    work: AtomicCallback<T>,
+  ): MaybePromise<T>;
   transactionsOf(session: Session): TransactionControl;
-  creating<T>(context: CallContext, bucket: string, create: () => T): T;
+  creating<T>(context: SessionCallContext, bucket: string, create: () => T): T;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
   /**
    * Starts watching a scope, including the recent changes of all shards. Resolves with the number

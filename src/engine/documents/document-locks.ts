@@ -19,7 +19,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 
 interface Lock {
@@ -66,7 +66,7 @@ export class DocumentLocks {
    * Like context.write(), but outside a transaction it throws `DocumentLockedError` and writes
    * nothing if a document is locked.
    */
-  write<T>(context: CallContext, operation: (tx: Transaction) => T): T {
+  write<T>(context: SessionCallContext, operation: (tx: Transaction) => T): T {
     if (!context.isAutocommit) return context.write(operation);
     try {
       return this.#writeAlone(context, operation);
@@ -75,7 +75,7 @@ export class DocumentLocks {
     }
   }
 
-  #writeAlone<T>(context: CallContext, operation: (tx: Transaction) => T): T {
+  #writeAlone<T>(context: SessionCallContext, operation: (tx: Transaction) => T): T {
     if (this.#locks.size === 0) return context.write(operation);
     return context.write((tx) => {
       this.#canWait = true;

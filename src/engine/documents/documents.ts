@@ -1,6 +1,6 @@
 /**
  * The document operations that protocols call. Each operation runs in the namespace and the
- * transaction of its CallContext. Documents must be valid BSON.
+ * transaction of its SessionCallContext. Documents must be valid BSON.
  *
  * An operation that finishes within one time slice returns its result synchronously; a longer one
  * returns a promise. Atomic calls (MULTI) are always synchronous. The protocol must wait for
@@ -26,7 +26,7 @@ import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import { readShardIdentity } from "../layout/rows.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { BucketDefinitionService } from "./bucket-definitions.ts";
@@ -205,7 +205,7 @@ export class DocumentService extends BucketDefinitionService {
   }
 
   /** Returns the sorted names of the namespaces that have buckets. */
-  listNamespaces(context: CallContext): readonly string[] {
+  listNamespaces(context: SessionCallContext): readonly string[] {
     const view = context.view();
     const names: string[] = [];
     const { start, end } = bucketDefinitionRange();
@@ -219,20 +219,20 @@ export class DocumentService extends BucketDefinitionService {
     }
   }
 
-  override createBucket(context: CallContext, name: string, options?: BucketOptions): void {
+  override createBucket(context: SessionCallContext, name: string, options?: BucketOptions): void {
     this.creating(context, name, () => super.createBucket(context, name, options));
   }
 
   /**
    * Runs `create`, which may create an empty bucket, and then chooses a shard for the new bucket.
    */
-  creating<T>(context: CallContext, bucket: string, create: () => T): T {
+  creating<T>(context: SessionCallContext, bucket: string, create: () => T): T {
     const { router } = this.#parts.buckets;
     return router === undefined ? create() : router.creating(context, bucket, create);
   }
 
   /** Divides a bucket among all shards by the hash of a key. Creates the bucket if necessary. */
-  async divide(context: CallContext, name: string, key: BsonDocument): Promise<void> {
+  async divide(context: SessionCallContext, name: string, key: BsonDocument): Promise<void> {
     if (!context.isAutocommit) {
       const text = `Bucket '${name}' cannot be divided in a transaction`;
       throw mqlError("OperationNotSupportedInTransaction", text);
@@ -249,8 +249,12 @@ export class DocumentService extends BucketDefinitionService {
     await buckets.router?.divide(bucket, key);
   }
 
-  /** Like CallContext.atomically(), for calls on one bucket that may be on other shards. */
-  atomically<T>(context: CallContext, bucket: string, work: AtomicCallback<T>): MaybePromise<T> {
+  /** Like SessionCallContext.atomically(), for calls on one bucket that may be on other shards. */
+  atomically<T>(
+    context: SessionCallContext,
+    bucket: string,
+    work: AtomicCallback<T>,
+  ): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router !== undefined) return router.atomically(context, bucket, work);
     return context.atomically(() => expectSync(work(context)));
@@ -259,7 +263,7 @@ export class DocumentService extends BucketDefinitionService {
   /**
    * Runs a sequence of writes in which no write waits for the previous write's fsync on any shard.
    */
-  batching<T>(context: CallContext, work: WriteBatchTask<T>): MaybePromise<T> {
+  batching<T>(context: SessionCallContext, work: WriteBatchTask<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router === undefined || context.transaction !== undefined) return work.run();
     return router.batching(context, work);
@@ -273,7 +277,7 @@ export class DocumentService extends BucketDefinitionService {
     return this.#parts.buckets.router?.transactionsOf(session) ?? session;
   }
 
-  stats(context: CallContext, bucket: string): MaybePromise<BucketStats> {
+  stats(context: SessionCallContext, bucket: string): MaybePromise<BucketStats> {
     return this.#calls.stats(context, { bucket });
   }
 
@@ -281,13 +285,17 @@ export class DocumentService extends BucketDefinitionService {
    * Verifies a bucket by reading all its documents and index entries. Throws NamespaceNotFound if
    * it does not exist.
    */
-  check(context: CallContext, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheckResult> {
+  check(
+    context: SessionCallContext,
+    bucket: string,
+    maxTimeMs?: number,
+  ): MaybePromise<BucketCheckResult> {
     return this.#calls.check(context, { bucket, maxTimeMs });
   }
 
   /** Creates indexes, and the bucket if necessary. Resolves when the indexes are ready. */
   createIndexes(
-    context: CallContext,
+    context: SessionCallContext,
     bucket: string,
     indexes: readonly IndexRequest[],
   ): MaybePromise<CreateIndexesResult> {
@@ -298,7 +306,7 @@ export class DocumentService extends BucketDefinitionService {
    * Like createIndexes(), but drops the new indexes if they are not ready within the time limit.
    */
   createIndexesWithin(
-    context: CallContext,
+    context: SessionCallContext,
     request: CreateIndexesRequest,
   ): MaybePromise<CreateIndexesResult> {
     const create = () => createIndexes(this.#parts, context, request);
@@ -307,7 +315,7 @@ export class DocumentService extends BucketDefinitionService {
 
   /** Like createIndexes(), but lets long builds continue in the background. */
   beginIndexes(
-    context: CallContext,
+    context: SessionCallContext,
     bucket: string,
     indexes: readonly IndexRequest[],
   ): MaybePromise<void> {
@@ -319,7 +327,7 @@ export class DocumentService extends BucketDefinitionService {
    * Lists the indexes except the index on _id. Throws NamespaceNotFound if the bucket does not
    * exist.
    */
-  listIndexes(context: CallContext, bucket: string): readonly IndexInfo[] {
+  listIndexes(context: SessionCallContext, bucket: string): readonly IndexInfo[] {
     return listIndexes(this.#parts, context, bucket);
   }
 
@@ -327,12 +335,12 @@ export class DocumentService extends BucketDefinitionService {
    * Drops an index by name or key, or all indexes for "*". Returns the previous number of indexes,
    * including the index on _id.
    */
-  dropIndexes(context: CallContext, bucket: string, index: string | BsonDocument): number {
+  dropIndexes(context: SessionCallContext, bucket: string, index: string | BsonDocument): number {
     return dropIndexes(this.#parts, context, { bucket, index });
   }
 
   changeIndex(
-    context: CallContext,
+    context: SessionCallContext,
     bucket: string,
     change: IndexOptionsUpdate,
   ): MaybePromise<void> {
@@ -340,11 +348,11 @@ export class DocumentService extends BucketDefinitionService {
   }
 
   /** Creates the bucket if there is none. */
-  insert(context: CallContext, request: InsertRequest): MaybePromise<InsertResult> {
+  insert(context: SessionCallContext, request: InsertRequest): MaybePromise<InsertResult> {
     return this.#calls.insert(context, request);
   }
 
-  find(context: CallContext, request: FindRequest): MaybePromise<DocumentCursor> {
+  find(context: SessionCallContext, request: FindRequest): MaybePromise<DocumentCursor> {
     try {
       return this.#calls.find(context, request);
     } catch (error) {
@@ -353,16 +361,16 @@ export class DocumentService extends BucketDefinitionService {
     }
   }
 
-  aggregate(context: CallContext, request: AggregateRequest): MaybePromise<DocumentCursor> {
+  aggregate(context: SessionCallContext, request: AggregateRequest): MaybePromise<DocumentCursor> {
     return this.#calls.aggregate(context, request);
   }
 
   /** Wraps a cursor so that a loop that drains it yields to the event loop between batches. */
-  yieldingCursor(context: CallContext, cursor: DocumentCursor): DocumentCursor {
+  yieldingCursor(context: SessionCallContext, cursor: DocumentCursor): DocumentCursor {
     return context.isAtomic ? cursor : new YieldingCursor(cursor, this.#parts.clock);
   }
 
-  count(context: CallContext, request: FindRequest): MaybePromise<number> {
+  count(context: SessionCallContext, request: FindRequest): MaybePromise<number> {
     try {
       return this.#calls.count(context, request);
     } catch (error) {
@@ -372,7 +380,7 @@ export class DocumentService extends BucketDefinitionService {
   }
 
   distinct(
-    context: CallContext,
+    context: SessionCallContext,
     request: FindRequest & { readonly path: string },
   ): MaybePromise<BsonArray> {
     try {
@@ -384,23 +392,23 @@ export class DocumentService extends BucketDefinitionService {
     }
   }
 
-  update(context: CallContext, request: UpdateRequest): MaybePromise<UpdateResult> {
+  update(context: SessionCallContext, request: UpdateRequest): MaybePromise<UpdateResult> {
     return this.#calls.update(context, request);
   }
 
-  delete(context: CallContext, request: DeleteRequest): MaybePromise<DeleteResult> {
+  delete(context: SessionCallContext, request: DeleteRequest): MaybePromise<DeleteResult> {
     return this.#calls.delete(context, request);
   }
 
   findAndModify(
-    context: CallContext,
+    context: SessionCallContext,
     request: FindAndModifyRequest,
   ): MaybePromise<FindAndModifyResult> {
     return this.#calls.findAndModify(context, request);
   }
 
   /** Gives the session's new transaction MongoDB's isolation: see document-locks.ts. */
-  useSnapshotIsolation({ transaction }: CallContext): void {
+  useSnapshotIsolation({ transaction }: SessionCallContext): void {
     if (transaction !== undefined) this.#parts.buckets.locks.isolate(transaction);
   }
 
@@ -409,7 +417,7 @@ export class DocumentService extends BucketDefinitionService {
     return this.#parts.receipts.drop(sessions);
   }
 
-  explain(context: CallContext, request: ExplainRequest): MaybePromise<ExplainResult> {
+  explain(context: SessionCallContext, request: ExplainRequest): MaybePromise<ExplainResult> {
     try {
       return this.#calls.explain(context, request);
     } catch (error) {
@@ -425,7 +433,7 @@ export class DocumentService extends BucketDefinitionService {
    * field has no vector index.
    */
   searchVectors(
-    context: CallContext,
+    context: SessionCallContext,
     request: VectorSearchRequest,
   ): MaybePromise<readonly VectorMatch[]> {
     return this.#calls.searchVectors(context, request);
@@ -441,7 +449,7 @@ export class DocumentService extends BucketDefinitionService {
   }
 
   /** Like watch(), for a feed that may start before its scope was first watched. */
-  watchWithRecent(context: CallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
+  watchWithRecent(context: SessionCallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
     const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(context, request));
     const open = (first?: number) =>
       new BucketChangeFeed(this.#parts, context, { ...request, first });
@@ -449,7 +457,7 @@ export class DocumentService extends BucketDefinitionService {
   }
 
   /** Opens a change feed at the request's start position, which defaults to now. */
-  watch(context: CallContext, request: WatchRequest): ChangeFeed {
+  watch(context: SessionCallContext, request: WatchRequest): ChangeFeed {
     return new BucketChangeFeed(this.#parts, context, request);
   }
 }

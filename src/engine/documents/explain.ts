@@ -9,7 +9,7 @@ import { isTextKeyPattern } from "../../models/documents/text-definition.ts";
 import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import { compileAggregate, isCountOnlyPipeline } from "./aggregate-documents.ts";
 import type { ExplainRequest, ExplainResult, MaybePromise } from "./documents-api.ts";
 import { findVectorSearchIndex, runVectorSearchStage } from "./find-vectors.ts";
@@ -21,7 +21,7 @@ import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export function explainDocumentQuery(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: ExplainRequest,
 ): MaybePromise<ExplainResult> {
   const memory = parts.use?.memoryOfCursor(request.allowDiskUse) ?? parts.memory;
@@ -76,7 +76,7 @@ interface Query {
 
 function queryOf(
   parts: VectorSearchDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: ExplainRequest,
 ): Query {
   if (!("pipeline" in request)) {

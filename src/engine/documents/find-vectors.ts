@@ -14,7 +14,7 @@ import type { VectorMatch, VectorSearch } from "../../models/documents/vector/se
 import { searchIndexNameOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { VectorDefinition } from "../../models/documents/vector/vector-index.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise, VectorSearchRequest } from "./documents-api.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
 import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
@@ -31,7 +31,7 @@ const RESULT_BYTES_MAX = 256 * 1024 * 1024;
 
 export function findNearestDocuments(
   parts: VectorSearchDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: VectorSearchRequest,
 ): MaybePromise<readonly VectorMatch[]> {
   const bucket = parts.buckets.get(context.view(), context, request.bucket);
@@ -103,7 +103,7 @@ export function* runVectorSearchStage(
 
 interface VectorCacheAccess {
   readonly images: VectorIndexCache | undefined;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
 }
 
 /**

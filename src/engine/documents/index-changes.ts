@@ -14,7 +14,7 @@ import { hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { IndexOptionsUpdate, MaybePromise } from "./documents-api.ts";
 import { requireIndex } from "./index-definitions.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
@@ -45,7 +45,11 @@ export class IndexOptionUpdater {
     this.#parts = parts;
   }
 
-  change(context: CallContext, name: string, change: IndexOptionsUpdate): MaybePromise<void> {
+  change(
+    context: SessionCallContext,
+    name: string,
+    change: IndexOptionsUpdate,
+  ): MaybePromise<void> {
     const target = context.write((tx) => this.#find(tx, context, { name, change }));
     if (this.#searched.has(target.index.id)) {
       const text = `Index '${target.index.name}' cannot be changed while it is being made unique`;
@@ -76,7 +80,7 @@ export class IndexOptionUpdater {
 
   #find(
     tx: Transaction,
-    context: CallContext,
+    context: SessionCallContext,
     { name, change }: { readonly name: string; readonly change: IndexOptionsUpdate },
   ): IndexInBucket {
     const bucket = this.#parts.buckets.get(tx, context, name);
@@ -84,7 +88,10 @@ export class IndexOptionUpdater {
   }
 
   /** Throws if there are duplicates. */
-  async #checkEntries(context: CallContext, { bucket, index }: IndexInBucket): Promise<void> {
+  async #checkEntries(
+    context: SessionCallContext,
+    { bucket, index }: IndexInBucket,
+  ): Promise<void> {
     // Skip text and geo indexes, which have no `fields` and do not enforce uniqueness.
     if (index.fields.length === 0) return;
     const target = { bucketId: bucket.id, indexId: index.id };

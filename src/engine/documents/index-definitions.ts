@@ -41,7 +41,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { BackfillIndexesRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
@@ -66,7 +66,7 @@ export interface CreateIndexesResult {
  */
 export function createIndexes(
   parts: IndexDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   { bucket, indexes, maxTimeMs }: CreateIndexesRequest,
 ): MaybePromise<CreateIndexesResult> {
   const { ids, added, ...created } = addIndexes(parts, context, { bucket, indexes });
@@ -81,7 +81,7 @@ export function createIndexes(
  */
 export function startIndexBuilds(
   parts: IndexDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   { bucket, indexes }: CreateIndexesRequest,
 ): MaybePromise<void> {
   const { ids, added } = addIndexes(parts, context, { bucket, indexes, keepsFailed: true });
@@ -108,7 +108,7 @@ interface Builds extends Pick<CreateIndexesRequest, "bucket" | "maxTimeMs" | "ke
 
 async function build(
   parts: IndexDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   builds: Builds,
 ): Promise<void> {
   const { ids, added, bucket, maxTimeMs } = builds;
@@ -138,7 +138,7 @@ async function build(
 /** Builds the indexes of a small bucket on its shards, within the call's transaction. */
 async function buildInTransaction(
   parts: IndexDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   builds: Builds,
 ): Promise<void> {
   const { buckets } = parts;
@@ -170,7 +170,7 @@ async function buildInTransaction(
 /** Performs one shard's part of buildInTransaction(). */
 export function backfillIndexesOnShard(
   parts: DocumentWriteDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: BackfillIndexesRequest,
 ): void {
   const { buckets } = parts;
@@ -206,7 +206,7 @@ export interface CreateIndexesRequest {
  */
 function addIndexes(
   parts: IndexDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   { bucket: name, indexes, keepsFailed = false }: CreateIndexesRequest,
 ): CreateIndexesResult & Pick<Builds, "ids" | "added"> {
   const { buckets } = parts;
@@ -261,7 +261,7 @@ function withoutReplaced(tx: Transaction, bucket: Bucket, added: readonly IndexR
   return now;
 }
 
-function writeChecked<T>(context: CallContext, operation: (tx: Transaction) => T): T {
+function writeChecked<T>(context: SessionCallContext, operation: (tx: Transaction) => T): T {
   return context.write((tx) => withConflictChecks(tx, () => operation(tx)));
 }
 
@@ -332,7 +332,7 @@ function addAllEntries(
 
 export function listIndexes(
   parts: IndexDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   name: string,
 ): readonly IndexInfo[] {
   const view = context.view();
@@ -403,7 +403,7 @@ function fractionBetweenKeys(first: string, last: string, at: string): number {
 /** Returns the previous number of indexes, including the index on _id. */
 export function dropIndexes(
   parts: IndexDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   { bucket: name, index }: { readonly bucket: string; readonly index: string | BsonDocument },
 ): number {
   const { buckets } = parts;

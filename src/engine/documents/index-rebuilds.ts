@@ -13,7 +13,7 @@ import {
   isIncompleteUniqueIndex,
 } from "../../models/documents/rebuilt-index.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderDependencies } from "./index-builder.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
@@ -84,7 +84,7 @@ export class IndexRebuildScheduler {
 
   /** Runs a document write, and delays it if a unique index of its bucket is being rebuilt. */
   guard<T>(
-    context: CallContext,
+    context: SessionCallContext,
     write: RebuildWaitOptions,
     run: () => MaybePromise<T>,
   ): MaybePromise<T> {
@@ -139,7 +139,7 @@ export class IndexRebuildScheduler {
     this.#running--;
   }
 
-  #incomplete(context: CallContext, name: string): readonly RebuildTarget[] {
+  #incomplete(context: SessionCallContext, name: string): readonly RebuildTarget[] {
     const { buckets, shard } = this.#parts;
     const namespace = buckets.namespaceOf(context);
     const bucket = namespace && buckets.catalog.find(shard.tip, namespace.id, name);

@@ -16,7 +16,7 @@ import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import { documentIdOf } from "./buckets.ts";
 import type { BucketManager } from "./buckets.ts";
 import { awaitMultiCommitWrite } from "./committed-in-steps.ts";
@@ -48,7 +48,7 @@ export interface DocumentWriteDependencies {
 
 export function insertDocuments(
   parts: DocumentWriteDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const insert = new InsertExecution(parts, context, request);
@@ -71,7 +71,7 @@ class InsertExecution {
   /** The monotonic time at which validation and waiting for locks time out. */
   readonly deadline: number | undefined;
   readonly #parts: DocumentWriteDependencies;
-  readonly #context: CallContext;
+  readonly #context: SessionCallContext;
   readonly #request: InsertRequest;
   readonly #namespace: SessionNamespace;
   readonly #ids: BsonValue[] = [];
@@ -89,7 +89,11 @@ class InsertExecution {
   /** The lock that the next document is waiting for. */
   #locked: DocumentLockedError | undefined;
 
-  constructor(parts: DocumentWriteDependencies, context: CallContext, request: InsertRequest) {
+  constructor(
+    parts: DocumentWriteDependencies,
+    context: SessionCallContext,
+    request: InsertRequest,
+  ) {
     this.#parts = parts;
     this.#context = context;
     this.#request = request;

@@ -2,7 +2,7 @@
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import { runAggregation, distinctValuesOfPipeline, scanDocuments } from "./aggregate-documents.ts";
 import { bucketNotFoundError } from "./buckets.ts";
 import type { RoutableDocumentOperations } from "./document-calls.ts";
@@ -83,8 +83,12 @@ type Pausable = FindRequest & Partial<Pick<UpdateOrDeleteRequest, "isUpsert" | "
  */
 function withSlowExpressionRetry<Request extends Pausable, T>(
   parts: LocalCallDependencies,
-  run: (parts: LocalCallDependencies, context: CallContext, request: Request) => MaybePromise<T>,
-): (context: CallContext, request: Request) => MaybePromise<T> {
+  run: (
+    parts: LocalCallDependencies,
+    context: SessionCallContext,
+    request: Request,
+  ) => MaybePromise<T>,
+): (context: SessionCallContext, request: Request) => MaybePromise<T> {
   return (context, request) => {
     const { isUpsert = false, isMulti, projection } = request;
     const isProjectedWrite = isMulti !== undefined && projection !== undefined;
@@ -98,7 +102,7 @@ function withSlowExpressionRetry<Request extends Pausable, T>(
 
 function statsOf(
   { buckets }: LocalCallDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   name: string,
 ): BucketStats {
   const view = context.view();

@@ -21,7 +21,7 @@ import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import { awaitMultiCommitWrite } from "./committed-in-steps.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
@@ -96,7 +96,7 @@ function isRecordTooLarge(error: unknown): boolean {
 /** Returns how many documents the filter found. */
 export function modifyDocuments(
   parts: DocumentWriteDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
   const { listed } = modification;
@@ -117,7 +117,7 @@ export function modifyDocuments(
 /** Makes one attempt. If it throws `DocumentLockedError`, nothing has been changed. */
 function modifyUnlocked(
   parts: DocumentWriteDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
   const isInTransaction = !context.isAutocommit;
@@ -165,7 +165,7 @@ function writeOrForget(
   {
     context,
     modification,
-  }: { readonly context: CallContext; readonly modification: UpdateOrDeleteTask },
+  }: { readonly context: SessionCallContext; readonly modification: UpdateOrDeleteTask },
   operation: (tx: Transaction) => number,
 ): number {
   const forget = modification.mark();
@@ -252,7 +252,7 @@ type Interruptible = UpdateOrDeleteTask & { readonly checkInterrupt: () => void 
 /** Runs a modification that needs more than one time slice. */
 class TimeSlicedUpdateOrDelete {
   readonly #parts: DocumentWriteDependencies;
-  readonly #context: CallContext;
+  readonly #context: SessionCallContext;
   readonly #modification: Interruptible;
   readonly #deadline: number | undefined;
   readonly #evaluator: PausableEvaluator<MatchedDocument | undefined>;
@@ -264,7 +264,11 @@ class TimeSlicedUpdateOrDelete {
   /** The lock that the next documents are waiting for. */
   #locked: DocumentLockedError | undefined;
 
-  constructor(parts: DocumentWriteDependencies, context: CallContext, modification: Interruptible) {
+  constructor(
+    parts: DocumentWriteDependencies,
+    context: SessionCallContext,
+    modification: Interruptible,
+  ) {
     this.#parts = parts;
     this.#context = context;
     this.#modification = modification;

@@ -19,7 +19,7 @@ import { checkBucket } from "../../models/documents/check-bucket.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { BucketManager } from "./buckets.ts";
 import { SingleRangeCursor } from "./single-range-cursor.ts";
 import { TimeSlicedCursor } from "./document-cursor.ts";
@@ -47,7 +47,7 @@ export interface CompiledFindQuery {
 
 export function compileFindQuery(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: FindRequest,
 ): CompiledFindQuery {
   const bucket = parts.buckets.find(context.view(), context, request.bucket);
@@ -57,7 +57,7 @@ export function compileFindQuery(
 }
 
 /** Returns a function that is true as long as the session's view is certainly unchanged. */
-function unchangedSince(shard: Shard, context: CallContext): () => boolean {
+function unchangedSince(shard: Shard, context: SessionCallContext): () => boolean {
   const { written, durableIndex } = shard;
   const isAlone = context.isAutocommit;
   return () => isAlone && shard.written === written && shard.durableIndex === durableIndex;
@@ -83,7 +83,7 @@ function selections(
 
 export function findDocuments(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: FindRequest,
 ): DocumentCursor {
   return findDirectly(parts, context, request) ?? findWithFilter(parts, context, request);
@@ -91,7 +91,7 @@ export function findDocuments(
 
 function findWithFilter(
   given: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: FindRequest,
 ): DocumentCursor {
   // Track the cursor's memory only for a sorted query, because no other query keeps memory between
@@ -125,7 +125,7 @@ function findWithFilter(
  * show later writes and record the query for conflict checks.
  */
 function findFew(
-  context: CallContext,
+  context: SessionCallContext,
   { skip, limit, hint, sort }: FindRequest,
   { bucket, environment, selection }: CompiledFindQuery,
 ): readonly Buffer[] | undefined {
@@ -142,7 +142,7 @@ function findFew(
  */
 function findDirectly(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: FindRequest,
 ): DocumentCursor | undefined {
   const { skip, maxTimeMs, collation, projection: spec, limit } = request;
@@ -192,7 +192,7 @@ function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buff
 
 export function countDocuments(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: FindRequest,
 ): MaybePromise<number> {
   const selectionIn = selections(parts, request, compileFindQuery(parts, context, request));
@@ -210,7 +210,7 @@ export function countDocuments(
 
 export function distinctValues(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: FindRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
   const compiled = compileFindQuery(parts, context, request);
@@ -239,7 +239,7 @@ export function collectDistinctValues(
 /** Checks that a bucket's indexes and statistics agree with its documents. */
 export function checkBucketConsistency(
   parts: DocumentReadDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   { bucket: name, maxTimeMs }: { readonly bucket: string; readonly maxTimeMs: number | undefined },
 ): MaybePromise<BucketCheckResult> {
   parts.buckets.get(context.view(), context, name);
@@ -289,7 +289,7 @@ class DistinctValueCollector {
 }
 
 type ReduceDependencies = DocumentReadDependencies & {
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly maxTimeMs: number | undefined;
 };
 

@@ -12,7 +12,7 @@ import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { QueryResourceTracker, IdleCursor } from "./query-resource-tracker.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 
@@ -22,7 +22,7 @@ const SLICE_ROWS = 256;
 export interface SingleRangeCursorDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly bucketId: number;
   readonly plan: SingleRangePlan;
   /** The maximum number of documents to return. */

@@ -15,7 +15,7 @@ import {
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 
@@ -86,7 +86,11 @@ export class SlowExpressionCache {
    * Runs a request, and restarts it after each slow value has been computed. `deadline` is in
    * monotonic time.
    */
-  run<T>(context: CallContext, request: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
+  run<T>(
+    context: SessionCallContext,
+    request: () => MaybePromise<T>,
+    deadline?: number,
+  ): MaybePromise<T> {
     const again = async (error: unknown): Promise<T> => {
       if (!(error instanceof SlowExpressionInterrupt)) throw error;
       await context.interruptions.during((check) => {
@@ -112,7 +116,10 @@ export class SlowExpressionCache {
 export function runSyncOrInTimeSlices<T>(
   steps: Pausable<T>,
   parts: TimeSlicingDependencies,
-  { context, deadline }: { readonly context: CallContext; readonly deadline: number | undefined },
+  {
+    context,
+    deadline,
+  }: { readonly context: SessionCallContext; readonly deadline: number | undefined },
 ): MaybePromise<T> {
   const until = parts.clock.monotonic() + QUERY_TIME_SLICE_MS;
   do {

@@ -15,7 +15,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { SwitchableView } from "./switchable-view.ts";
 
@@ -42,7 +42,7 @@ export interface ItemConsumer<T> {
 export interface TimeSlicedReaderDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   /** Starts the query on a view. It is called again if the query restarts. */
   readonly open: (view: ReadView) => Steps<unknown>;
   /** The query memory that large intermediate values of expressions count against. */

@@ -13,7 +13,7 @@ import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
 import type { RetryableWriteRecord, WriteReceiptInput } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import { documentIdOf } from "./buckets.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type {
@@ -42,7 +42,7 @@ const UPSERT_TRIES = 5;
 
 export function updateDocuments(
   parts: UpdateDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: UpdateRequest,
 ): MaybePromise<UpdateResult> {
   rejectMultiReplacement(request);
@@ -86,7 +86,7 @@ export function rejectMultiReplacement({
 
 export function deleteDocuments(
   parts: UpdateDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: DeleteRequest,
 ): MaybePromise<DeleteResult> {
   const receipt = parts.receipts.find(context, "delete", request.once);
@@ -106,7 +106,7 @@ export function deleteDocuments(
 
 export function findAndModify(
   parts: UpdateDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   request: FindAndModifyRequest,
 ): MaybePromise<FindAndModifyResult> {
   const receipt = parts.receipts.find(context, "findAndModify", request.once);
@@ -163,12 +163,16 @@ class UpdateOrDeleteExecution {
   /** Computes the reply's document after an upsert. Only findAndModify sets it. */
   answerOf: ((upserted: Buffer) => Buffer | null) | undefined;
   readonly #parts: UpdateDependencies;
-  readonly #context: CallContext;
+  readonly #context: SessionCallContext;
   readonly #request: UpdateOrDeleteRequest;
   readonly #listed: PreselectedIds | undefined;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
-  constructor(parts: UpdateDependencies, context: CallContext, request: UpdateOrDeleteRequest) {
+  constructor(
+    parts: UpdateDependencies,
+    context: SessionCallContext,
+    request: UpdateOrDeleteRequest,
+  ) {
     this.#parts = parts;
     this.#context = context;
     this.#request = request;

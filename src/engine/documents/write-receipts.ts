@@ -24,7 +24,7 @@ import type {
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { InsertRequest, RetryableWriteAttempt } from "./documents-api.ts";
 
 /** The maximum number of sessions whose receipts are deleted in one operation. */
@@ -56,7 +56,7 @@ export class RetryableWriteStore {
    * Returns the receipt of a single-document write, or undefined if the write has not been applied.
    */
   find(
-    context: CallContext,
+    context: SessionCallContext,
     what: Change,
     once: RetryableWriteAttempt | undefined,
   ): RetryableWriteRecord | undefined {
@@ -70,7 +70,7 @@ export class RetryableWriteStore {
    * Returns the batches that earlier attempts of an insert wrote, as a map from start position to
    * document count.
    */
-  inserted(context: CallContext, request: InsertRequest): ReadonlyMap<number, number> {
+  inserted(context: SessionCallContext, request: InsertRequest): ReadonlyMap<number, number> {
     const { once, documents, positions } = request;
     if (once?.mayBeDone !== true) return nothing;
     const found = context.write((tx) => {

@@ -27,7 +27,7 @@ import { defaultBucketSettings, allocateCatalogId } from "../../models/documents
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { CallContext } from "../sessions/call-context.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
 import { awaitMultiCommitWrite } from "./committed-in-steps.ts";
 import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
 import { DocumentQueryExecutor } from "./selection.ts";
@@ -59,7 +59,7 @@ const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: 
  */
 export function writePipelineOutput(
   parts: UpdateDependencies,
-  context: CallContext,
+  context: SessionCallContext,
   { reader, end, environment, skipsValidator, deadline, newIds }: PipelineOutput,
 ): Promise<DocumentCursor> {
   if (!context.isAutocommit) {
@@ -124,7 +124,7 @@ async function writeAll(
 
 interface Target extends Omit<PipelineOutput, "reader" | "end"> {
   readonly parts: UpdateDependencies;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly namespace: SessionNamespace;
 }
 

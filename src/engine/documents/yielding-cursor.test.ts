@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { isWritingCall } from "../operations/document-operations.ts";
+import { isDocumentWriteCall } from "../operations/document-operations.ts";
 import { BucketCallGuard } from "./library/bucket-call-guard.ts";
 import { LocalBucketCallExecutor } from "./library/local-documents.ts";
 import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
@@ -42,7 +42,7 @@ test("a loop over the library's cursor yields to the event loop", async () => {
     documents,
     context: session.context,
     use,
-    writes: isWritingCall,
+    writes: isDocumentWriteCall,
   });
   const args = encodeObject({ filter: {}, options: {} });
   const happened: (number | string)[] = [];

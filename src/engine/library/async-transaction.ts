@@ -6,12 +6,12 @@ import { createBucketApi } from "../documents/library/bucket.ts";
 import type { BucketCallExecutor } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import { withArgumentChecks } from "../operations/check-calls.ts";
-import { withAsyncBucketArgumentChecks } from "../operations/document-operations.ts";
-import { remoteEventScopeSignatures } from "../operations/event-operations.ts";
-import { withSeriesWriteArgumentChecks } from "../operations/series-operations.ts";
+import { createArgumentCheckWrapper } from "../operations/check-calls.ts";
+import { withAsyncTxBucketArgumentChecks } from "../operations/document-operations.ts";
+import { remoteTxEventCallSignatures } from "../operations/event-operations.ts";
+import { withAsyncTxSeriesArgumentChecks } from "../operations/series-operations.ts";
 import type { LineWriteRequest } from "../series/results/write-service.ts";
-import { lineWriteRequestOf } from "../series/statements/series-api.ts";
+import { buildLineWriteRequest } from "../series/statements/series-api.ts";
 import type {
   AsyncTransactionWithoutJobs,
   RemoteTransactionEvents,
@@ -26,21 +26,21 @@ import {
   checkNamespace,
 } from "./transact-arguments.ts";
 import { TransactionLimiter } from "./transaction-limiter.ts";
-import type { ItemLimit } from "../operations/item-limit.ts";
+import type { CommandItemLimitOptions } from "../operations/item-limit.ts";
 
 /** The maximum number of concurrent transactions per database object. Additional ones wait. */
 const TRANSACTIONS_MAX = 64;
 
-const checkedEventChanges = withArgumentChecks<RemoteTransactionEvents>(
+const checkedEventChanges = createArgumentCheckWrapper<RemoteTransactionEvents>(
   "tx.events",
-  remoteEventScopeSignatures,
+  remoteTxEventCallSignatures,
 );
 
 /**
  * A transaction's operations, without argument validation. An omitted namespace means the default
  * namespace.
  */
-export interface UncheckedTransactionApi extends ItemLimit {
+export interface UncheckedTransactionApi extends CommandItemLimitOptions {
   readonly now: number;
   events(namespace?: string): RemoteTransactionEvents;
   keys(namespace?: string): KeysApi;
@@ -108,16 +108,16 @@ export function createArgumentCheckedTransaction(
     bucket: <T extends object>(name: string, namespace?: string) => {
       checkBucketName(name);
       if (namespace !== undefined) checkNamespace(namespace, "bucket");
-      const checked = withAsyncBucketArgumentChecks(
+      const checked = withAsyncTxBucketArgumentChecks(
         createBucketApi(data.documents(namespace), name),
       );
       return calls.watched(checked, "bucket.") as Omit<BucketApi<T>, "watch">;
     },
     series: (database) => {
       checkShape(textShape, database, "tx.series() database");
-      const checked = withSeriesWriteArgumentChecks({
+      const checked = withAsyncTxSeriesArgumentChecks({
         write: async (input, options) => {
-          const request = lineWriteRequestOf(database, input, options);
+          const request = buildLineWriteRequest(database, input, options);
           // The lines are copied because the caller may reuse its buffer before the commit.
           await data.writeSeries({ ...request, lines: Buffer.from(request.lines) });
         },

@@ -6,8 +6,8 @@
  */
 import { bucketNameShape, withBucketArgumentChecks } from "../operations/document-operations.ts";
 import {
-  withArgumentChecks,
-  withCheckedResult,
+  createArgumentCheckWrapper,
+  withChecksOnReturnedApi,
   defineCallSignature,
 } from "../operations/check-calls.ts";
 import type { AsyncTransactionWithoutJobs } from "./async-transaction-api.ts";
@@ -33,14 +33,14 @@ import type {
   SyncTransactionWithoutJobs,
 } from "./database-api.ts";
 import type { SyncAndAsyncTransact } from "./transact-dispatcher.ts";
-import type { ItemLimit } from "../operations/item-limit.ts";
+import type { CommandItemLimitOptions } from "../operations/item-limit.ts";
 
-const bucket = withCheckedResult(
+const bucket = withChecksOnReturnedApi(
   defineCallSignature({ name: bucketNameShape }),
   withBucketArgumentChecks,
 );
 
-const checkedNamespace = withArgumentChecks<NamespaceWithoutJobs>("namespace()", {
+const checkedNamespace = createArgumentCheckWrapper<NamespaceWithoutJobs>("namespace()", {
   name: "data",
   events: libraryEventOperations,
   keys: keyOperations,
@@ -53,17 +53,23 @@ export type DatabaseWithoutTransact = Omit<DatabaseWithoutJobs, "transact">;
 
 type Functions = Pick<DatabaseWithoutTransact, "namespace" | "bucket" | "zmap" | "series">;
 
-const checkedFunctions = withArgumentChecks<Functions>("db", {
-  namespace: withCheckedResult(defineCallSignature({ name: namespaceNameShape }), checkedNamespace),
+const checkedFunctions = createArgumentCheckWrapper<Functions>("db", {
+  namespace: withChecksOnReturnedApi(
+    defineCallSignature({ name: namespaceNameShape }),
+    checkedNamespace,
+  ),
   bucket,
-  zmap: withCheckedResult(
+  zmap: withChecksOnReturnedApi(
     defineCallSignature({ namespace: optional(namespaceNameShape) }),
     withZMapArgumentChecks,
   ),
-  series: withCheckedResult(defineCallSignature({ database: textShape }), withSeriesArgumentChecks),
+  series: withChecksOnReturnedApi(
+    defineCallSignature({ database: textShape }),
+    withSeriesArgumentChecks,
+  ),
 });
 
-export interface EmbeddedDatabase extends DatabaseWithoutJobs, ItemLimit {
+export interface EmbeddedDatabase extends DatabaseWithoutJobs, CommandItemLimitOptions {
   readonly transactAsync: AsyncTransact;
 }
 
@@ -78,7 +84,7 @@ export function createArgumentCheckedTransact(
 }
 
 export function withDatabaseArgumentChecks(
-  db: DatabaseWithoutTransact & ItemLimit,
+  db: DatabaseWithoutTransact & CommandItemLimitOptions,
 ): DatabaseWithoutTransact {
   const eventsOf = memoized(withEventsArgumentChecks);
   const keysOf = memoized((keys: DatabaseWithoutTransact["keys"]) =>

@@ -3,47 +3,44 @@ import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { KeysScope } from "../keys/keys-api.ts";
 import type { ZMapScope } from "../keys/zmap-api.ts";
+import { bucketNameShape, withTxBucketArgumentChecks } from "../operations/document-operations.ts";
 import {
-  bucketNameShape,
-  withBucketScopeArgumentChecks,
-} from "../operations/document-operations.ts";
-import {
-  withArgumentChecks,
-  withCheckedResult,
+  createArgumentCheckWrapper,
+  withChecksOnReturnedApi,
   defineCallSignature,
 } from "../operations/check-calls.ts";
-import { keyOperations, orderedMapScopeOperations } from "../operations/key-operations.ts";
-import { eventScopeSignatures } from "../operations/event-operations.ts";
-import { withSeriesScopeArgumentChecks } from "../operations/series-operations.ts";
+import { keyOperations, orderedMapTxOperations } from "../operations/key-operations.ts";
+import { txEventCallSignatures } from "../operations/event-operations.ts";
+import { withTxSeriesArgumentChecks } from "../operations/series-operations.ts";
 import { namespaceNameShape, optional, textShape } from "../common/shape.ts";
 
 const inNamespace = defineCallSignature({ namespace: namespaceNameShape });
 const inSomeNamespace = defineCallSignature({ namespace: optional(namespaceNameShape) });
 
-export const withTransactionArgumentChecks = withArgumentChecks<SyncTransactionWithoutJobs>(
+export const withTransactionArgumentChecks = createArgumentCheckWrapper<SyncTransactionWithoutJobs>(
   "tx",
   {
     now: "data",
-    events: eventScopeSignatures,
-    eventsIn: withCheckedResult(
+    events: txEventCallSignatures,
+    eventsIn: withChecksOnReturnedApi(
       inNamespace,
-      withArgumentChecks<EventsScope>("tx.eventsIn()", eventScopeSignatures, "values"),
+      createArgumentCheckWrapper<EventsScope>("tx.eventsIn()", txEventCallSignatures, "values"),
     ),
-    keys: withCheckedResult(
+    keys: withChecksOnReturnedApi(
       inSomeNamespace,
-      withArgumentChecks<KeysScope>("tx.keys()", keyOperations, "values"),
+      createArgumentCheckWrapper<KeysScope>("tx.keys()", keyOperations, "values"),
     ),
-    zmap: withCheckedResult(
+    zmap: withChecksOnReturnedApi(
       inSomeNamespace,
-      withArgumentChecks<ZMapScope>("tx.zmap()", orderedMapScopeOperations, "values"),
+      createArgumentCheckWrapper<ZMapScope>("tx.zmap()", orderedMapTxOperations, "values"),
     ),
-    bucket: withCheckedResult(
+    bucket: withChecksOnReturnedApi(
       defineCallSignature({ name: bucketNameShape, namespace: optional(namespaceNameShape) }),
-      withBucketScopeArgumentChecks,
+      withTxBucketArgumentChecks,
     ),
-    series: withCheckedResult(
+    series: withChecksOnReturnedApi(
       defineCallSignature({ database: textShape }),
-      withSeriesScopeArgumentChecks,
+      withTxSeriesArgumentChecks,
     ),
   },
   "values",

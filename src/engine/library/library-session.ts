@@ -18,7 +18,7 @@ import type { AnyEventInput } from "../events/events-api.ts";
 import type { BucketCallExecutor } from "../documents/library/document-source.ts";
 import { BucketCallGuard } from "../documents/library/bucket-call-guard.ts";
 import { LocalBucketCallExecutor } from "../documents/library/local-documents.ts";
-import { isWritingCall } from "../operations/document-operations.ts";
+import { isDocumentWriteCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { createDeferredEventsApi } from "./deferred-events.ts";
 import { applyDeferredEventOperation } from "./event-change.ts";
@@ -139,7 +139,7 @@ export class LibrarySession {
     const { context } = this.#sessionIn(name);
     const { documents } = this.#parts;
     const use = new BucketCallGuard();
-    return new LocalBucketCallExecutor({ documents, context, use, writes: isWritingCall });
+    return new LocalBucketCallExecutor({ documents, context, use, writes: isDocumentWriteCall });
   }
 
   /** Returns a namespace's event operations. Each call must resolve before the commit. */

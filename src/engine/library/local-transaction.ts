@@ -10,7 +10,7 @@ import type { BucketCallExecutor } from "../documents/library/document-source.ts
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { keyOperations, orderedMapOperations } from "../operations/key-operations.ts";
-import { implementOperations, methodInvoker } from "../operations/operation.ts";
+import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
 import type { OperationRunner } from "../operations/operation.ts";
 import type {
   AsyncTransactionWithoutJobs,
@@ -29,7 +29,7 @@ import {
 import { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { LibrarySession } from "./library-session.ts";
 import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
-import type { ItemLimit } from "../operations/item-limit.ts";
+import type { CommandItemLimitOptions } from "../operations/item-limit.ts";
 
 interface Target {
   readonly conversation: LibrarySession;
@@ -37,7 +37,7 @@ interface Target {
   readonly enqueue: <T>(name: string, call: () => T | Promise<T>) => Promise<T>;
 }
 
-export interface LibrarySessionFactory extends ItemLimit {
+export interface LibrarySessionFactory extends CommandItemLimitOptions {
   converse(): LibrarySession;
 }
 
@@ -58,10 +58,10 @@ class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJo
   readonly isLost = false;
   readonly #session: LibrarySession;
   readonly #clock: Clock;
-  readonly #limit: ItemLimit;
+  readonly #limit: CommandItemLimitOptions;
   #lastCall: Promise<unknown> = Promise.resolve();
 
-  constructor(session: LibrarySession, clock: Clock, limit: ItemLimit) {
+  constructor(session: LibrarySession, clock: Clock, limit: CommandItemLimitOptions) {
     this.#session = session;
     this.#clock = clock;
     this.#limit = limit;
@@ -118,7 +118,7 @@ class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJo
 }
 
 function queued(model: "keys" | "zmap", name: string): OperationRunner<Target> {
-  const call = methodInvoker(`${model}.${name}`);
+  const call = createMethodInvoker(`${model}.${name}`);
   return (target, args) => {
     const run = (): unknown => call(target.conversation.namespace(target.namespace), args);
     if (name !== "scan") return target.enqueue(`${model}.${name}`, run);
@@ -126,10 +126,10 @@ function queued(model: "keys" | "zmap", name: string): OperationRunner<Target> {
   };
 }
 
-const queuedKeys = implementOperations<KeysApi, Target>(keyOperations, (name) =>
+const queuedKeys = createApiFromOperations<KeysApi, Target>(keyOperations, (name) =>
   queued("keys", name),
 );
-const queuedMap = implementOperations<ZMapApi, Target>(orderedMapOperations, (name) =>
+const queuedMap = createApiFromOperations<ZMapApi, Target>(orderedMapOperations, (name) =>
   queued("zmap", name),
 );
 

@@ -22,7 +22,7 @@ import type { ScanPage } from "../keys/keys-scope.ts";
 import type { SharedKeyspaceServices } from "../keys/shared-key-state.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { keyOperations } from "../operations/key-operations.ts";
-import { implementOperations, methodInvoker } from "../operations/operation.ts";
+import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
 
 export interface NamespaceKeysOptions {
   readonly shard: Pick<Shard, "execute">;
@@ -33,11 +33,11 @@ export interface NamespaceKeysOptions {
 
 type Target = NamespaceKeysOptions & BlockingCallContext;
 
-export const createNamespaceKeysApi = implementOperations<KeysApi, Target>(
+export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target>(
   keyOperations,
   (name) => {
     if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
-    const call = methodInvoker(name);
+    const call = createMethodInvoker(name);
     return withBlockingRetry(name, (target: Target, args) => {
       return execute(target, (tx, keys) => call(createTransactionKeysApi(tx, keys), args));
     });

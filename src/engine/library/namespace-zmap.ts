@@ -9,7 +9,7 @@ import type { ZMapApi } from "../keys/zmap-api.ts";
 import { toBinaryKey, createTransactionZMapApi } from "../keys/zmap-scope.ts";
 import type { ZMapWatchRegistry } from "../keys/zmap-watches.ts";
 import { orderedMapOperations } from "../operations/key-operations.ts";
-import { implementOperations, methodInvoker } from "../operations/operation.ts";
+import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
 
 export interface NamespaceZMapOptions {
   readonly shard: Pick<Shard, "execute" | "tip" | "tipDurable">;
@@ -23,11 +23,11 @@ interface Target extends NamespaceZMapOptions {
   readonly namespace: string;
 }
 
-export const createNamespaceZMapApi = implementOperations<ZMapApi, Target>(
+export const createNamespaceZMapApi = createApiFromOperations<ZMapApi, Target>(
   orderedMapOperations,
   (name) => {
     if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
-    const call = methodInvoker(name);
+    const call = createMethodInvoker(name);
     return ({ shard, namespaces, namespace }, args) => {
       return shard.execute((tx) => {
         return call(

@@ -1,6 +1,6 @@
 /** Validates the arguments of transact() and of the operations in an async transaction. */
 import { bucketNameShape } from "../operations/document-operations.ts";
-import { withArgumentChecks } from "../operations/check-calls.ts";
+import { createArgumentCheckWrapper } from "../operations/check-calls.ts";
 import { keyOperations, orderedMapOperations } from "../operations/key-operations.ts";
 import {
   checkShape,
@@ -44,8 +44,11 @@ export function checkRedisTransactArguments(operation: unknown, options: unknown
 const { watch: _, ...scopeRows } = orderedMapOperations;
 
 /** These wrappers validate the arguments of tx.keys() and tx.zmap() operations. */
-export const withAsyncKeysArgumentChecks = withArgumentChecks<KeysApi>("tx.keys()", keyOperations);
-export const withAsyncZMapArgumentChecks = withArgumentChecks<Omit<ZMapApi, "watch">>(
+export const withAsyncKeysArgumentChecks = createArgumentCheckWrapper<KeysApi>(
+  "tx.keys()",
+  keyOperations,
+);
+export const withAsyncZMapArgumentChecks = createArgumentCheckWrapper<Omit<ZMapApi, "watch">>(
   "tx.zmap()",
   scopeRows,
 );

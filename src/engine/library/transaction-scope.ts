@@ -8,7 +8,7 @@ import { createTransactionEventsApi } from "../events/events-scope.ts";
 import { createTransactionKeysApi } from "../keys/keys-scope.ts";
 import { createTransactionZMapApi } from "../keys/zmap-scope.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
-import { createSeriesScope } from "../series/statements/series-api.ts";
+import { createTransactionSeriesApi } from "../series/statements/series-api.ts";
 import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import { resolveKeyContext } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
@@ -35,6 +35,6 @@ export function createSyncTransactionApi(
     keys: (namespace = globalNamespace.name) =>
       createTransactionKeysApi(tx, resolveKeyContext(tx, keys, namespace)),
     bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),
-    series: (database) => createSeriesScope(tx, series, database),
+    series: (database) => createTransactionSeriesApi(tx, series, database),
   };
 }

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { userPrincipal } from "../series/access/series-principal.ts";
+import { principalForAccount } from "../series/access/series-principal.ts";
 import type { LimitSubjectName } from "./limit-names.ts";
-import { visibleLimits } from "../operations/visible-limits.ts";
+import { limitsVisibleToPrincipal } from "../operations/visible-limits.ts";
 import type { MeteredRequest } from "./limits.ts";
 import { ConnectionLimitSlot } from "./counted-connection.ts";
 
@@ -112,7 +112,7 @@ test("set() refuses names that do not exist", async (t) => {
   assert.equal(limits.isOn, false);
 });
 
-test("visibleLimits() shows a user the limits that apply to its requests", async (t) => {
+test("limitsVisibleToPrincipal() shows a user the limits that apply to its requests", async (t) => {
   const { engine, limits, ann } = await setUp(t);
   await engine.series("d").query("CREATE DATABASE d; CREATE DATABASE e; GRANT READ ON d TO ann");
   const all = "users:ann users:default namespaces:other namespaces:team databases:d databases:e";
@@ -120,7 +120,10 @@ test("visibleLimits() shows a user the limits that apply to its requests", async
     await limits.set({ kind: kind as LimitSubjectName["kind"], name }, { bytesPerSecond: 1 });
   }
   const seenBy = (account: typeof ann): string => {
-    const reports = visibleLimits(userPrincipal(account), { limits, access: engine.seriesAccess });
+    const reports = limitsVisibleToPrincipal(principalForAccount(account), {
+      limits,
+      access: engine.seriesAccess,
+    });
     return reports.map(({ kind, name }) => `${kind}:${name}`).join(" ");
   };
   assert.equal(seenBy(engine.users.default), all);

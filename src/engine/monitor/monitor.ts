@@ -10,8 +10,12 @@ import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { deleteKeysAccessRequest, listKeysAccessRequest } from "../operations/key-requests.ts";
-import { redactPayload, hiddenText, maySeePayloads } from "../operations/payload-permissions.ts";
-import type { WithPayload } from "../operations/payload-permissions.ts";
+import {
+  redactPayload,
+  redactedTextPlaceholder,
+  maySeePayloads,
+} from "../operations/payload-permissions.ts";
+import type { TopicAndPayload } from "../operations/payload-permissions.ts";
 import type { UserStore } from "../auth/users.ts";
 import { createRescheduleChange } from "../events/event-queries.ts";
 import type { DeadLetter, Schedule } from "../events/events-api.ts";
@@ -254,7 +258,7 @@ export class MonitoringSession {
   #shownTask(task: BulkTask): BulkTask {
     const { topic = "", text, skipsPayloads = false } = task.filter;
     if (text === undefined || skipsPayloads || this.#viewer.seesPayloads(topic)) return task;
-    return { ...task, filter: { ...task.filter, text: hiddenText } };
+    return { ...task, filter: { ...task.filter, text: redactedTextPlaceholder } };
   }
 
   /** Excludes payloads from a text search if the viewer may not see them. */
@@ -269,7 +273,7 @@ export class MonitoringSession {
     return seesAll ? filter : { ...filter, skipsPayloads: true };
   }
 
-  #shownPage<Item extends WithPayload>(
+  #shownPage<Item extends TopicAndPayload>(
     operation: string,
     page: SearchPage<Item>,
   ): Promise<SearchPage<Item>> {

@@ -5,7 +5,7 @@ import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/s
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { nodeStateFile } from "../../cluster/node-file.ts";
-import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { openReplica } from "../../shard/replica.ts";
@@ -47,7 +47,7 @@ class Cluster {
   async lead(node: SimulatedNode): Promise<void> {
     const { clock, random, disk } = node;
     const stream = this.connect(node);
-    const opening = openStreamLog({ stream, clock, random, epoch: epoch(99) });
+    const opening = openJetstreamLog({ stream, clock, random, epoch: epoch(99) });
     const log = await untilSettled(clock, opening);
     const replica = openReplica(openMemoryTree(node.storage), memtableBytesMax);
     await untilSettled(

@@ -6,7 +6,7 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { initialRowCopyProgress } from "../../cluster/copy-rows.ts";
 import { nodeStateFile } from "../../cluster/node-file.ts";
-import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
+import { openJetstreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";
 import { openReplica } from "../../shard/replica.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
@@ -34,7 +34,7 @@ class World {
   async lead(count: number): Promise<Log> {
     const { clock, random } = this.node;
     const { log: stream } = this.connection;
-    const opening = openStreamLog({ stream, clock, random, epoch: epoch(4) });
+    const opening = openJetstreamLog({ stream, clock, random, epoch: epoch(4) });
     const log = await untilSettled(clock, opening);
     for (let added = 0; added < count; added++) {
       const index = logIndex(log.head + 1);

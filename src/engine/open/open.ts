@@ -35,7 +35,7 @@ import { Engine } from "../engine.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { noMetrics } from "../common/metrics.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import type { SendPoints } from "../series/standing/subscription-sender.ts";
+import type { PointSender } from "../series/standing/subscription-sender.ts";
 import { formatRecoveryReport } from "./recovery-report.ts";
 import { resolveEngineSettings } from "../common/settings.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
@@ -61,7 +61,7 @@ export interface OpenOptions {
    */
   readonly info?: (message: string) => void;
   /** Sends the points of subscriptions (CREATE SUBSCRIPTION). Without it, they are not sent. */
-  readonly sendPoints?: SendPoints;
+  readonly sendPoints?: PointSender;
 }
 
 /** Additional options for the server and the command-line tools. */

@@ -2,7 +2,7 @@
 import type { AccessRequest, AccessDenial } from "../auth/access-request.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import type { Account } from "../auth/users.ts";
-import type { OperationArguments, Operation, OperationScope } from "./operation.ts";
+import type { OperationArguments, OperationDefinition, OperationScope } from "./operation.ts";
 
 /** The user who calls an operation, and the scope in which it runs. */
 export interface OperationCaller extends OperationScope {
@@ -13,7 +13,7 @@ export interface OperationCaller extends OperationScope {
 /** Throws PERMISSION_DENIED unless the caller may run the operation with these arguments. */
 export function authorizeOperation(
   caller: OperationCaller,
-  operation: Operation,
+  operation: OperationDefinition,
   args: OperationArguments = [],
 ): void {
   const { account } = caller;

@@ -23,7 +23,7 @@ export function bindingAccessRequests({
  * Returns the reason background work may not run as `user` (a binary string), or undefined if it
  * may.
  */
-export function backgroundWorkDenial(
+export function backgroundWorkDenialReason(
   users: UserStore,
   user: string | undefined,
   requests: readonly AccessRequest[],

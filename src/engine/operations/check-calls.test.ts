@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  withSynchronousResult,
-  withArgumentChecks,
-  withCheckedResult,
+  markSignatureSynchronous,
+  createArgumentCheckWrapper,
+  withChecksOnReturnedApi,
   defineCallSignature,
   withRestParameter,
 } from "./check-calls.ts";
@@ -22,11 +22,14 @@ interface Outer {
 
 const innerRows = { double: defineCallSignature({ value: numberShape }) };
 const inner: Inner = { double: async (value) => value * 2 };
-const checked = withArgumentChecks<Outer>("outer", {
+const checked = createArgumentCheckWrapper<Outer>("outer", {
   name: "data",
   join: withRestParameter(defineCallSignature({ first: textShape }), "others", textShape),
-  size: withSynchronousResult(defineCallSignature({ value: textShape })),
-  inner: withCheckedResult(defineCallSignature(), withArgumentChecks<Inner>("inner", innerRows)),
+  size: markSignatureSynchronous(defineCallSignature({ value: textShape })),
+  inner: withChecksOnReturnedApi(
+    defineCallSignature(),
+    createArgumentCheckWrapper<Inner>("inner", innerRows),
+  ),
   part: innerRows,
 })({
   name: "n",
@@ -36,13 +39,13 @@ const checked = withArgumentChecks<Outer>("outer", {
   part: inner,
 });
 
-test("a withArgumentChecks() function accepts valid arguments, even when detached from its object", async () => {
+test("a createArgumentCheckWrapper() function accepts valid arguments, even when detached from its object", async () => {
   const { join, size } = checked;
   assert.deepEqual([checked.name, await join("a", "b", "c"), size("abc")], ["n", "a-b-c", 3]);
   assert.deepEqual([await checked.inner().double(2), await checked.part.double(3)], [4, 6]);
 });
 
-test("a withArgumentChecks() function rejects or throws, naming the invalid argument", async () => {
+test("a createArgumentCheckWrapper() function rejects or throws, naming the invalid argument", async () => {
   const call = (method: unknown, ...args: unknown[]): unknown => {
     assert.ok(typeof method === "function");
     return Reflect.apply(method, undefined, args);

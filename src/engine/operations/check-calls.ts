@@ -2,7 +2,7 @@
  * Wraps an interface so that its functions validate their arguments first. A table gives each
  * function's signature, and the compiler reports a missing entry:
  *
- *   const withKeysArgumentChecks = withArgumentChecks<KeysApi>("keys", {
+ *   const withKeysArgumentChecks = createArgumentCheckWrapper<KeysApi>("keys", {
  *     get: defineCallSignature({ key: bytes }),
  *     set: defineCallSignature({ key: bytes, value, options: optional(setOptions) }),
  *     …
@@ -13,7 +13,7 @@ import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { shapeError } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
-import { tooManyItemsError } from "./item-limit.ts";
+import { findTooManyItemsError } from "./item-limit.ts";
 
 /** The names and shapes of a function's arguments, in order. */
 export interface CallSignature {
@@ -53,7 +53,10 @@ export function withRestParameter(row: CallSignature, name: string, rest: Shape)
 }
 
 /** Counts the entries of one argument (by default the last) towards the item limit. */
-export function withItemLimit(row: CallSignature, at = row.shapes.length - 1): CallSignature {
+export function withArgumentItemLimit(
+  row: CallSignature,
+  at = row.shapes.length - 1,
+): CallSignature {
   return { ...row, countItems: (args) => sizeOf(args[at]) };
 }
 
@@ -63,12 +66,12 @@ function sizeOf(value: unknown): number {
 }
 
 /** Marks a function as returning synchronously rather than a promise. */
-export function withSynchronousResult<Kind extends CallSignature>(row: Kind): Kind {
+export function markSignatureSynchronous<Kind extends CallSignature>(row: Kind): Kind {
   return { ...row, isAtOnce: true };
 }
 
 /** Marks a function as returning an object that is to be wrapped with `checked`. */
-export function withCheckedResult<Api>(
+export function withChecksOnReturnedApi<Api>(
   row: CallSignature,
   checked: (api: Api, itemsMax?: number) => Api,
 ): CallSignature {
@@ -80,7 +83,7 @@ export function withCheckedResult<Api>(
  * Returns a function that wraps implementations of `Api` with argument checks. `name` appears in
  * errors, and the last parameter says whether the functions return promises or values.
  */
-export function withArgumentChecks<Api extends object>(
+export function createArgumentCheckWrapper<Api extends object>(
   name: string,
   rows: CallSignatures<Api>,
   answers: "promises" | "values" = "promises",
@@ -95,13 +98,13 @@ interface Table {
 }
 
 /** Wraps one member of an object with its checks. */
-type Wrap = (member: unknown, api: object, itemsMax: number | undefined) => unknown;
+type MemberWrapper = (member: unknown, api: object, itemsMax: number | undefined) => unknown;
 
 /**
  * Builds wrappers lazily, because a short-lived object such as a `tx` has many functions and uses
  * only two or three. A wrapper also works when detached from its object.
  */
-function checkedMembers(name: string, rows: Table, answers: "promises" | "values"): Wrap {
+function checkedMembers(name: string, rows: Table, answers: "promises" | "values"): MemberWrapper {
   class Checked {
     readonly #api: object;
     readonly #itemsMax: number | undefined;
@@ -131,17 +134,17 @@ function wrapOf(
   path: string,
   row: CallSignature | Table | "data",
   answers: "promises" | "values",
-): Wrap {
+): MemberWrapper {
   if (row === "data") return (member) => member;
-  if (!isRow(row)) return checkedMembers(path, row, answers);
+  if (!isCallSignature(row)) return checkedMembers(path, row, answers);
   return callOf(`${path}()`, row, answers === "promises" && !row.isAtOnce);
 }
 
-function isRow(row: CallSignature | Table): row is CallSignature {
+function isCallSignature(row: CallSignature | Table): row is CallSignature {
   return Array.isArray(row.shapes);
 }
 
-function callOf(name: string, row: CallSignature, rejects: boolean): Wrap {
+function callOf(name: string, row: CallSignature, rejects: boolean): MemberWrapper {
   const { checkResult = (result: unknown): unknown => result } = row;
   return (method, api, itemsMax) => {
     assert(typeof method === "function", "What takes arguments must be a function");
@@ -161,7 +164,7 @@ export function findArgumentError(
   { name, itemsMax }: { readonly name: string; readonly itemsMax: number | undefined },
 ): CronosError | undefined {
   const count = shapes.length;
-  const excess = tooManyItemsError(name, countItems?.(args) ?? args.length - count, itemsMax);
+  const excess = findTooManyItemsError(name, countItems?.(args) ?? args.length - count, itemsMax);
   if (excess !== undefined) return excess;
   for (let at = 0; at < count; at++) {
     const shape = shapes[at] as Shape;

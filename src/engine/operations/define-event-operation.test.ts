@@ -4,8 +4,8 @@ import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import { defineCallSignature } from "./check-calls.ts";
 import {
   defineDeliveryOperation,
-  topicsOfEncodedEvents,
-  topicAtArgument,
+  encodedEventsTopicExtractor,
+  topicExtractorForArgument,
   defineEventOperation,
 } from "./define-event-operation.ts";
 import { parseCommandRule } from "./operation.ts";
@@ -13,7 +13,7 @@ import { parseCommandRule } from "./operation.ts";
 const rule = parseCommandRule("x write event");
 
 test("defineEventOperation() needs its topic, or all topics if it changes them all", () => {
-  const { needs } = defineEventOperation(rule, topicAtArgument(0), {
+  const { needs } = defineEventOperation(rule, topicExtractorForArgument(0), {
     takes: defineCallSignature(),
     at: "meta",
     isForAll: true,
@@ -39,12 +39,12 @@ test("defineDeliveryOperation() needs the topic and the namespace of the deliver
   assert.deepEqual(request.namespaces, ["n", "other"]);
 });
 
-test("topicsOfEncodedEvents() finds each topic of a batch once", () => {
+test("encodedEventsTopicExtractor() finds each topic of a batch once", () => {
   const event = (topic: string): Buffer => {
     const fields = [encodeBytesField(1, "id"), encodeVarintField(2, 1), encodeBytesField(3, "x")];
     return encodeBytesField(1, Buffer.concat([...fields, encodeBytesField(4, topic)]));
   };
-  assert.deepEqual(topicsOfEncodedEvents(true)([Buffer.concat(["a", "b", "a"].map(event))]), [
+  assert.deepEqual(encodedEventsTopicExtractor(true)([Buffer.concat(["a", "b", "a"].map(event))]), [
     "a",
     "b",
   ]);

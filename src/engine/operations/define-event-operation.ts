@@ -10,8 +10,8 @@ import { toBinaryString } from "../auth/binary.ts";
 import type { AuditActor, AuditEntry } from "../auth/audit-log.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { CallSignature } from "./check-calls.ts";
-import { fieldOf, namespaceAccessRequest } from "./operation.ts";
-import type { OperationArguments, Operation } from "./operation.ts";
+import { readUnvalidatedField, namespaceAccessRequest } from "./operation.ts";
+import type { OperationArguments, OperationDefinition } from "./operation.ts";
 
 /**
  * Where an operation runs when there are several shards (sharding/topics/routed-events.ts).
@@ -20,17 +20,17 @@ import type { OperationArguments, Operation } from "./operation.ts";
  *   meta     on the meta shard
  *   custom   the router has a method for it
  */
-export type EventRouting = "topic" | "meta" | "custom";
+export type EventOperationRouting = "topic" | "meta" | "custom";
 
 /** How the results from the shards of a divided topic are combined (divided-topic.ts). */
-export type MergeStrategy = "first" | "sum" | "topic" | "group" | "custom";
+export type ShardResultMergeStrategy = "first" | "sum" | "topic" | "group" | "custom";
 
 export interface EventOperationSpec {
   readonly takes: CallSignature;
-  readonly at: EventRouting;
+  readonly at: EventOperationRouting;
   /** How to combine per-shard results. It is required if `at` is "topic". */
-  readonly merge?: MergeStrategy;
-  readonly audit?: Operation["audit"];
+  readonly merge?: ShardResultMergeStrategy;
+  readonly audit?: OperationDefinition["audit"];
   /**
    * Returns the commands whose work this operation includes. Denying one by name denies this
    * operation too.
@@ -40,7 +40,8 @@ export interface EventOperationSpec {
   readonly isForAll?: boolean;
 }
 
-export interface EventOperation extends Operation, Pick<EventOperationSpec, "at" | "merge"> {
+export interface EventOperation
+  extends OperationDefinition, Pick<EventOperationSpec, "at" | "merge"> {
   readonly topics: TopicExtractor;
 }
 
@@ -53,7 +54,7 @@ export function defineEventOperation(
 ): EventOperation {
   const { takes, includes, isForAll, audit, ...routing } = facts;
   const writes = rule.categories.includes("write");
-  const needs: Operation["needs"] = (args, { namespace }) => {
+  const needs: OperationDefinition["needs"] = (args, { namespace }) => {
     const keys = topics(args).map(toBinaryString);
     const changesAllTopics = isForAll === true && keys.length === 0;
     const more = { keysAreTopics: true, changesAllTopics, includes: includes?.(args) ?? [] };
@@ -68,7 +69,7 @@ export function defineEventOperation(
  * topic is enough: read, which consumers have, or write, which allows cancelling the event anyway.
  */
 export function defineDeliveryOperation(rule: RequestedCommand): EventOperation {
-  const needs: Operation["needs"] = (args, { namespace, topicOfDelivery }) => {
+  const needs: OperationDefinition["needs"] = (args, { namespace, topicOfDelivery }) => {
     const request: AccessRequest = {
       ...namespaceAccessRequest(namespace, rule),
       keysAreTopics: true,
@@ -82,7 +83,7 @@ export function defineDeliveryOperation(rule: RequestedCommand): EventOperation 
   };
   const takes = { names: [], shapes: [], isAtOnce: false };
   return {
-    ...defineEventOperation(rule, noTopics, { takes, at: "custom" }),
+    ...defineEventOperation(rule, extractNoTopics, { takes, at: "custom" }),
     needs,
     isUnlimited: true,
   };
@@ -95,47 +96,49 @@ export function defineAuditCallback<Name extends keyof EventsApi>(
     result: Awaited<ReturnType<EventsApi[Name]>>,
     actor: AuditActor,
   ) => AuditEntry | false,
-): Operation["audit"] {
+): OperationDefinition["audit"] {
   // The cast is safe because the callback runs only after the operation has accepted these
   // arguments.
-  return entryOf as unknown as Operation["audit"];
+  return entryOf as unknown as OperationDefinition["audit"];
 }
 
-export const noTopics: TopicExtractor = () => [];
+export const extractNoTopics: TopicExtractor = () => [];
 
 /**
  * Takes the topic from argument `at`. If it is absent, the operation covers the whole namespace.
  */
-export const topicAtArgument = (at: number): TopicExtractor => {
+export const topicExtractorForArgument = (at: number): TopicExtractor => {
   return (args) => (typeof args[at] === "string" ? [args[at]] : []);
 };
 
 /** Takes the topic from the `topic` field of the first argument. */
-export const topicOfRequest: TopicExtractor = ([request]) => {
-  const topic = fieldOf(request, "topic");
+export const extractRequestTopic: TopicExtractor = ([request]) => {
+  const topic = readUnvalidatedField(request, "topic");
   return typeof topic === "string" ? [topic] : [];
 };
 
-export const topicsOfEvents: TopicExtractor = ([events]) => {
-  return Array.isArray(events) ? events.flatMap((each: unknown) => topicOfRequest([each])) : [];
+export const extractEventTopics: TopicExtractor = ([events]) => {
+  return Array.isArray(events)
+    ? events.flatMap((each: unknown) => extractRequestTopic([each]))
+    : [];
 };
 
-/** The events that topicsOfEncodedEvents() scanned most recently. */
-export const lastScannedEvents = new EventList();
-export const topicsOfEncodedEvents = (isBatch: boolean): TopicExtractor => {
+/** The events that encodedEventsTopicExtractor() scanned most recently. */
+export const lastTopicScanEventList = new EventList();
+export const encodedEventsTopicExtractor = (isBatch: boolean): TopicExtractor => {
   return ([bytes]) => {
     if (!isBytes(bytes)) return [];
-    if (isBatch) lastScannedEvents.scanBatch(bytes);
-    else lastScannedEvents.scanOne(bytes);
+    if (isBatch) lastTopicScanEventList.scanBatch(bytes);
+    else lastTopicScanEventList.scanOne(bytes);
     const topics = new Set<string>();
-    for (let i = 0; i < lastScannedEvents.count; i++) {
+    for (let i = 0; i < lastTopicScanEventList.count; i++) {
       // Invalid events can be skipped here, because publishing them fails anyway.
-      if (lastScannedEvents.error[i] !== 0) continue;
+      if (lastTopicScanEventList.error[i] !== 0) continue;
       topics.add(
-        lastScannedEvents.bytes.toString(
+        lastTopicScanEventList.bytes.toString(
           "utf8",
-          lastScannedEvents.topicStart[i],
-          lastScannedEvents.topicEnd[i],
+          lastTopicScanEventList.topicStart[i],
+          lastTopicScanEventList.topicEnd[i],
         ),
       );
     }

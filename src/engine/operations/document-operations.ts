@@ -42,10 +42,14 @@ import type {
   BucketCursorCall,
 } from "../documents/library/document-source.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
-import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
+import {
+  markSignatureSynchronous,
+  createArgumentCheckWrapper,
+  defineCallSignature,
+} from "./check-calls.ts";
 import type { CallSignature } from "./check-calls.ts";
 import { namespaceAccessRequest, parseCommandRule } from "./operation.ts";
-import type { OperationArguments, Operation, OperationScope } from "./operation.ts";
+import type { OperationArguments, OperationDefinition, OperationScope } from "./operation.ts";
 import {
   bucketsInPipeline,
   changeStreamScope,
@@ -98,13 +102,16 @@ const one = { ...projected, ...skipping };
 type Doc = AnyDocument;
 
 /** The access to the bucket that key rules must allow. A write with a filter also reads. */
-type Use = "read" | "write" | "read and write";
+type BucketAccess = "read" | "write" | "read and write";
 
 /**
  * Returns a builder for a command's operations. `command` is its name without "bucket.", followed
  * by additional ACL categories.
  */
-function onBucket(command: string, use: Use): (row?: CallSignature) => Operation {
+function onBucket(
+  command: string,
+  use: BucketAccess,
+): (row?: CallSignature) => OperationDefinition {
   const writes = use !== "read";
   const rule = parseCommandRule(
     `bucket.${command.replace(" ", ` ${writes ? "write" : "read"} document `)}`,
@@ -120,12 +127,12 @@ function onBucket(command: string, use: Use): (row?: CallSignature) => Operation
 }
 
 /** Extends an operation's access requests with the fields that `more` returns. */
-function needing(
-  operation: Operation,
-  more: (args: OperationArguments, place: OperationScope) => Partial<AccessRequest>,
-): Operation {
-  const needs: Operation["needs"] = (args, place) => {
-    return operation.needs(args, place).map((request) => ({ ...request, ...more(args, place) }));
+function withAccessRequestFields(
+  operation: OperationDefinition,
+  more: (args: OperationArguments, scope: OperationScope) => Partial<AccessRequest>,
+): OperationDefinition {
+  const needs: OperationDefinition["needs"] = (args, scope) => {
+    return operation.needs(args, scope).map((request) => ({ ...request, ...more(args, scope) }));
   };
   return { ...operation, needs };
 }
@@ -142,12 +149,12 @@ const purge = onBucket("purge slow", "write")();
 const create = onBucket("create slow", "write")();
 
 /** Watching a whole namespace requires read access to all its keys. */
-const watch = needing(
+const watch = withAccessRequestFields(
   onBucket(
     "watch blocking slow",
     "read",
   )(
-    withSynchronousResult(
+    markSignatureSynchronous(
       defineCallSignature({
         options: optional(objectWithFields<WatchOptions>({ after: optional(textShape) })),
       }),
@@ -155,7 +162,9 @@ const watch = needing(
   ),
   (_args, { bucket }) => (bucket === undefined ? { ranges: [{}] } : {}),
 );
-const watchEverywhere = needing(watch, () => ({ inOne: "a change stream of a database" }));
+const watchEverywhere = withAccessRequestFields(watch, () => ({
+  inOne: "a change stream of a database",
+}));
 
 function pipelineIn([pipeline]: OperationArguments): BsonValue {
   return (pipeline ?? null) as BsonValue;
@@ -164,22 +173,22 @@ function pipelineIn([pipeline]: OperationArguments): BsonValue {
 /**
  * Adds permission checks for the buckets used by a pipeline, which is the decoded first argument.
  */
-function withPipeline(operation: Operation): Operation {
-  const needs: Operation["needs"] = (args, place) => {
+function withPipeline(operation: OperationDefinition): OperationDefinition {
+  const needs: OperationDefinition["needs"] = (args, scope) => {
     const pipeline = pipelineIn(args);
     const changes = changeStreamScope(pipeline);
     const own = changes === undefined ? operation : changes === "here" ? watch : watchEverywhere;
     const others = bucketsInPipeline(pipeline).flatMap(({ namespace, bucket, isWritten }) => {
-      const other = { namespace: namespace ?? place.namespace, bucket };
+      const other = { namespace: namespace ?? scope.namespace, bucket };
       return (isWritten ? merge : query).needs([], other);
     });
     const clients = pipelineListsClients(pipeline) ? [adminAccessRequest("client|list")] : [];
-    return [...own.needs([], place), ...others, ...clients];
+    return [...own.needs([], scope), ...others, ...clients];
   };
   return { ...operation, needs };
 }
 
-const aggregate: Operation = {
+const aggregate: OperationDefinition = {
   ...withPipeline(
     onBucket(
       "aggregate slow",
@@ -235,7 +244,7 @@ const vectorOptions = objectWithFields<VectorSearchOptions<Doc>>({
 });
 
 /** The bucket operations that are available inside a transaction. */
-const inTransactions = {
+const transactionalOperations = {
   insert: inserting(defineCallSignature({ document })),
   insertOne: inserting(defineCallSignature({ document })),
   insertMany: inserting(defineCallSignature({ documents })),
@@ -315,18 +324,18 @@ const inTransactions = {
   )(defineCallSignature({ key: document, options: optional(indexOptions) })),
   listIndexes: onBucket("index|list slow observe", "read")(),
   dropIndex: onBucket("index|drop slow", "write")(defineCallSignature({ index })),
-  drop: needing(purge, () => ({ includes: [remove.rule] })),
+  drop: withAccessRequestFields(purge, () => ({ includes: [remove.rule] })),
 };
 
-const overNetwork = {
-  ...inTransactions,
-  find: withSynchronousResult(inTransactions.find),
-  aggregate: withSynchronousResult(aggregate),
+const remoteOperations = {
+  ...transactionalOperations,
+  find: markSignatureSynchronous(transactionalOperations.find),
+  aggregate: markSignatureSynchronous(aggregate),
 };
 
 /** All document operations: the library's, followed by those that only protocols use. */
 export const documentOperations = {
-  ...inTransactions,
+  ...transactionalOperations,
   watch,
   create,
   remove,
@@ -338,7 +347,7 @@ export const documentOperations = {
   /** Replaces a document by its id, and reveals nothing of the old one. */
   put: onBucket("update slow", "write")(),
   /** Drops all buckets. Like FLUSHDB, it is @dangerous because it affects a whole namespace. */
-  dropAll: needing(inTransactions.drop, () => {
+  dropAll: withAccessRequestFields(transactionalOperations.drop, () => {
     return { categories: [...purge.rule.categories, "dangerous"] };
   }),
   /**
@@ -347,9 +356,9 @@ export const documentOperations = {
    */
   createView: {
     ...create,
-    needs: ([pipeline, source], place) => [
-      ...create.needs([], place),
-      ...aggregate.needs([pipeline], { ...place, bucket: String(source) }),
+    needs: ([pipeline, source], scope) => [
+      ...create.needs([], scope),
+      ...aggregate.needs([pipeline], { ...scope, bucket: String(source) }),
     ],
   },
   /**
@@ -365,20 +374,20 @@ export const documentOperations = {
       return both.map((request) => ({ ...request, reads: true, includes }));
     },
   },
-} as const satisfies Readonly<Record<string, Operation>>;
+} as const satisfies Readonly<Record<string, OperationDefinition>>;
 
-export const withBucketArgumentChecks = withArgumentChecks<BucketApi>("bucket()", {
-  ...overNetwork,
+export const withBucketArgumentChecks = createArgumentCheckWrapper<BucketApi>("bucket()", {
+  ...remoteOperations,
   watch,
 });
-export const withBucketScopeArgumentChecks = withArgumentChecks<BucketScope>(
+export const withTxBucketArgumentChecks = createArgumentCheckWrapper<BucketScope>(
   "tx.bucket()",
-  inTransactions,
+  transactionalOperations,
   "values",
 );
-export const withAsyncBucketArgumentChecks = withArgumentChecks<Omit<BucketApi, "watch">>(
+export const withAsyncTxBucketArgumentChecks = createArgumentCheckWrapper<Omit<BucketApi, "watch">>(
   "tx.bucket()",
-  overNetwork,
+  remoteOperations,
 );
 
 /** A bucket name must not be empty, because aggregations use "" to mean no bucket. */
@@ -387,10 +396,10 @@ export const bucketNameShape = nonEmptyTextShape;
 type EncodedCall = Omit<BucketCall<BucketCallName | BucketCursorCall["operation"]>, "bucket">;
 
 /** Decodes those BSON arguments of a call that its permission check needs. */
-export function argumentsOfCall({ operation, args }: EncodedCall): OperationArguments {
+export function decodePermissionArguments({ operation, args }: EncodedCall): OperationArguments {
   return operation === "aggregate" ? [readField(args, "pipeline")] : [];
 }
 
-export function isWritingCall(call: EncodedCall): boolean {
-  return documentOperations[call.operation].writes(argumentsOfCall(call));
+export function isDocumentWriteCall(call: EncodedCall): boolean {
+  return documentOperations[call.operation].writes(decodePermissionArguments(call));
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallSignature } from "./check-calls.ts";
-import { libraryEventOperations, eventScopeSignatures } from "./event-operations.ts";
+import { libraryEventOperations, txEventCallSignatures } from "./event-operations.ts";
 import { nackOutcome } from "../events/nack-options.ts";
 
 const handler = (): void => {};
@@ -19,9 +19,9 @@ const cases: readonly (readonly [
   [libraryEventOperations.subscribe, [{}], false],
   [libraryEventOperations.cancel, [{ topic: "t", ids: ["a"] }], true],
   [libraryEventOperations.cancel, [{ topic: "t", ids: ["a", 5] }], false],
-  [eventScopeSignatures.ack, ["delivery"], true],
-  [eventScopeSignatures.ack, [{ deliveryId: "delivery" }], true],
-  [eventScopeSignatures.ack, [{ id: "a" }], false],
+  [txEventCallSignatures.ack, ["delivery"], true],
+  [txEventCallSignatures.ack, [{ deliveryId: "delivery" }], true],
+  [txEventCallSignatures.ack, [{ id: "a" }], false],
 ];
 
 test("event operations accept their functions' arguments and nothing else", () => {

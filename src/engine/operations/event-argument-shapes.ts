@@ -47,7 +47,7 @@ import {
 import type { Shape } from "../common/shape.ts";
 
 /** Accepts an event that a consumer is processing, or the id of its delivery. */
-export const deliveryOrId: Shape = {
+export const deliveryOrIdShape: Shape = {
   expected: "an event of a subscription, or its deliveryId",
   accepts: (given) => {
     if (typeof given !== "object" || given === null) return typeof given === "string";
@@ -55,7 +55,7 @@ export const deliveryOrId: Shape = {
   },
 };
 /** Accepts any array. Its events are validated and reported individually later. */
-export const eventList: Shape = { expected: "a list of events", accepts: Array.isArray };
+export const eventListShape: Shape = { expected: "a list of events", accepts: Array.isArray };
 
 const eventCount: Shape = {
   expected: "an integer, 1 or more",
@@ -76,7 +76,7 @@ const position: Shape = {
   },
 };
 
-export const replaceOptions = {
+export const replaceOptionFieldShapes = {
   replace: optional({
     expected: 'true or false, or "unless-running"',
     accepts: (given) => booleanOrNullShape.accepts(given) || given === "unless-running",
@@ -85,9 +85,9 @@ export const replaceOptions = {
   keepTime: optional(booleanOrNullShape),
 };
 
-export const publishOptions = objectWithFields<PublishOptions>({
+export const publishOptionsShape = objectWithFields<PublishOptions>({
   allowDuplicate: optional(booleanOrNullShape),
-  ...replaceOptions,
+  ...replaceOptionFieldShapes,
 });
 
 const subscribed = {
@@ -96,13 +96,13 @@ const subscribed = {
   partition: optional(nonNegativeInt32Shape),
   from: optional(start),
 };
-export const subscribeOptions = objectWithFields<SubscribeOptions>({
+export const subscribeOptionsShape = objectWithFields<SubscribeOptions>({
   ...subscribed,
   replay: optional(booleanOrNullShape),
   credits: optional(positiveInt32Shape),
   subscriptionId: optional(textShape),
 });
-export const workOptions = objectWithFields<WorkOptions>({
+export const workOptionsShape = objectWithFields<WorkOptions>({
   ...subscribed,
   // Reject an empty name, which would select a private group, whose failed events are lost.
   group: optional(nonEmptyTextShape),
@@ -119,7 +119,7 @@ export const eventSelectorShape = objectWithFields<EventSelector>({
   prefix: optional(textShape),
   meta: optional(meta),
 });
-export const deadLetterSelector = objectWithFields<DeadLetterSelector>({
+export const deadLetterSelectorShape = objectWithFields<DeadLetterSelector>({
   topic: textShape,
   group: optional(textShape),
   ids: optional(listOf(textShape)),
@@ -127,7 +127,7 @@ export const deadLetterSelector = objectWithFields<DeadLetterSelector>({
 const page = { topic: textShape, limit: optional(positiveInt32Shape), after: optional(textShape) };
 
 /** These read-only fields are ignored, so that a program can modify a Schedule and pass it back. */
-const ofSchedules: readonly (keyof Schedule)[] = ["paused", "nextAt", "runs"];
+const readOnlyScheduleFields: readonly (keyof Schedule)[] = ["paused", "nextAt", "runs"];
 const ruleFields = {
   cron: textShape,
   timeZone: optional(textShape),
@@ -146,7 +146,7 @@ export const scheduleInputShape = objectWithFields<ScheduleInput>(
     overlap: optional(textShape),
     priority: optional(int32Shape),
   },
-  ofSchedules,
+  readOnlyScheduleFields,
 );
 type Rule = Parameters<EventsApi["previewSchedule"]>[0];
 const otherFields: readonly (keyof ScheduleInput)[] = [
@@ -163,8 +163,13 @@ const otherFields: readonly (keyof ScheduleInput)[] = [
 /**
  * These read-only fields are ignored, so that a program can modify a TopicInfo and pass it back.
  */
-const ofTopics: readonly (keyof TopicInfo)[] = ["topic", "createdAt", "paused", "pending"];
-export const topicSettings = objectWithFields<TopicSettings>(
+const readOnlyTopicFields: readonly (keyof TopicInfo)[] = [
+  "topic",
+  "createdAt",
+  "paused",
+  "pending",
+];
+export const topicSettingsShape = objectWithFields<TopicSettings>(
   {
     partitions: optional(positiveInt32Shape),
     retentionMs: optional(integerShape),
@@ -174,41 +179,41 @@ export const topicSettings = objectWithFields<TopicSettings>(
     ackTimeoutMs: optional(integerShape),
     retryBackoffMs: optional(integerShape),
   },
-  ofTopics,
+  readOnlyTopicFields,
 );
 
 const limits = {
   concurrency: optional(numberShape),
   rate: optional(objectWithFields<RateLimit>({ events: numberShape, perMs: numberShape })),
 };
-const keyLimits = objectWithFields<NonNullable<GroupLimits["perKey"]>>({
+const perKeyLimitsShape = objectWithFields<NonNullable<GroupLimits["perKey"]>>({
   tag: textShape,
   ...limits,
   ordered: optional(booleanOrNullShape),
   onDead: optional(oneOf(["block", "continue"])),
 });
-export const groupLimits = objectWithFields<GroupLimits>({
+export const groupLimitsShape = objectWithFields<GroupLimits>({
   ...limits,
-  perKey: optional(keyLimits),
+  perKey: optional(perKeyLimitsShape),
 });
 
-export const blockedKeysQuery = objectWithFields<BlockedKeysQuery>({
+export const blockedKeysQueryShape = objectWithFields<BlockedKeysQuery>({
   topic: textShape,
   group: textShape,
   limit: page.limit,
   after: page.after,
 });
 
-export const seekTarget = objectWithFields<Parameters<EventsApi["seekGroup"]>[2]>({
+export const seekTargetShape = objectWithFields<Parameters<EventsApi["seekGroup"]>[2]>({
   partition: optional(nonNegativeInt32Shape),
   position,
 });
 
-export const schedulePreviewInput = objectWithFields<Rule>(ruleFields, [
+export const schedulePreviewInputShape = objectWithFields<Rule>(ruleFields, [
   ...otherFields,
-  ...ofSchedules,
+  ...readOnlyScheduleFields,
 ]);
-export const previewOptions = objectWithFields<
+export const schedulePreviewOptionsShape = objectWithFields<
   NonNullable<Parameters<EventsApi["previewSchedule"]>[1]>
 >({
   count: optional(positiveInt32Shape),
@@ -216,13 +221,13 @@ export const previewOptions = objectWithFields<
 });
 
 const times = { from: optional(integerShape), to: optional(integerShape) };
-export const pendingQuery = objectWithFields<PendingQuery>({ ...page, ...times });
-export const deadLetterQuery = objectWithFields<DeadLetterQuery>({
+export const pendingQueryShape = objectWithFields<PendingQuery>({ ...page, ...times });
+export const deadLetterQueryShape = objectWithFields<DeadLetterQuery>({
   ...page,
   group: optional(textShape),
 });
 
-export const replayOptions = objectWithFields<ReplayOptions>({
+export const replayOptionsShape = objectWithFields<ReplayOptions>({
   topic: textShape,
   partition: optional(nonNegativeInt32Shape),
   ...times,
@@ -231,7 +236,7 @@ export const replayOptions = objectWithFields<ReplayOptions>({
   speed: optional(numberShape),
 });
 
-export const retentionOptions = objectWithFields<RetentionOptions>({
+export const retentionOptionsShape = objectWithFields<RetentionOptions>({
   topic: optional(textShape),
   partition: optional(nonNegativeInt32Shape),
   maxAgeMs: optional(numberShape),
@@ -239,33 +244,33 @@ export const retentionOptions = objectWithFields<RetentionOptions>({
   minOffset: optional(numberShape),
 });
 
-export const resultOptions = objectWithFields<ResultOptions>({
+export const resultOptionsShape = objectWithFields<ResultOptions>({
   waitMs: optional(numberShape),
   knownUpdates: optional(integerShape),
   signal: optional(abortSignalShape),
 });
 
-export const retryPolicy: Shape = {
+export const retryPolicyShape: Shape = {
   expected: "a retry policy",
   accepts: (given) => findRetryPolicyError(given, "retry") === undefined,
   refusal: findRetryPolicyError,
 };
 
-export const failurePolicy = objectWithFields<FailurePolicy>({
-  retry: optional(retryPolicy),
+export const failurePolicyShape = objectWithFields<FailurePolicy>({
+  retry: optional(retryPolicyShape),
   deadLetterTopic: optional(nonEmptyTextShape),
 });
 
-export const batchFailureMode = optional(oneOf(["continue", "cancel-rest"]));
+export const batchFailureModeShape = optional(oneOf(["continue", "cancel-rest"]));
 
-export const batchInput = objectWithFields<BatchInput>({
+export const batchInputShape = objectWithFields<BatchInput>({
   id: textShape,
-  children: eventList,
+  children: eventListShape,
   join: objectShape,
-  onFailure: batchFailureMode,
+  onFailure: batchFailureModeShape,
 });
 
-export const batchChildrenQuery = objectWithFields<BatchChildrenQuery>({
+export const batchChildrenQueryShape = objectWithFields<BatchChildrenQuery>({
   id: textShape,
   limit: page.limit,
   after: page.after,

@@ -17,26 +17,30 @@ import type { EventsScope } from "../events/events-scope-api.ts";
 import { nackOptionsShape } from "../events/nack-options.ts";
 import { hasReplaceOption } from "../events/publish-options.ts";
 import { countWithNoun, eventsAuditEntry, formatAuditFields } from "./audit-texts.ts";
-import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
+import {
+  markSignatureSynchronous,
+  createArgumentCheckWrapper,
+  defineCallSignature,
+} from "./check-calls.ts";
 import type { CallSignatures } from "./check-calls.ts";
 import * as shapes from "./event-argument-shapes.ts";
 import {
   defineDeliveryOperation,
   defineAuditCallback,
-  topicsOfEncodedEvents,
-  topicsOfEvents,
-  topicAtArgument,
-  noTopics,
+  encodedEventsTopicExtractor,
+  extractEventTopics,
+  topicExtractorForArgument,
+  extractNoTopics,
   defineEventOperation,
-  lastScannedEvents,
-  topicOfRequest,
+  lastTopicScanEventList,
+  extractRequestTopic,
 } from "./define-event-operation.ts";
 import type {
   EventOperationSpec,
   EventOperation,
   TopicExtractor,
 } from "./define-event-operation.ts";
-import { fieldOf, parseCommandRule } from "./operation.ts";
+import { readUnvalidatedField, parseCommandRule } from "./operation.ts";
 import type { OperationArguments } from "./operation.ts";
 
 const readRule = (command: string) => parseCommandRule(`${command} read event slow observe`);
@@ -51,10 +55,10 @@ const maintenanceRule = (command: string) => ({
   rules: ["+@admin", "+@dangerous"],
 });
 /** A user who may acknowledge may also nack, postpone and extend, unless denied by name. */
-const settleRule = (command: string) => ({ ...writeRule(command), rules: ["+event.ack"] });
+const ackImpliedRule = (command: string) => ({ ...writeRule(command), rules: ["+event.ack"] });
 
 /** Users who may read and change events may consume them, too. */
-export const consumePermissions = {
+export const permissionsImplyingConsume = {
   amountsTo: [
     ["read", "event"],
     ["write", "event"],
@@ -66,9 +70,12 @@ const cancel = writeRule("event.cancel");
 const reschedule = writeRule("event.reschedule");
 const replay = readRule("event.replay");
 const seek = maintenanceRule("seekgroup");
-const subscribe = { ...parseCommandRule("event.subscribe event slow"), ...consumePermissions };
+const subscribe = {
+  ...parseCommandRule("event.subscribe event slow"),
+  ...permissionsImplyingConsume,
+};
 
-const publishOptions = optional(shapes.publishOptions);
+const publishOptions = optional(shapes.publishOptionsShape);
 const published = defineCallSignature({ event: anyValueShape, options: publishOptions });
 const ofSelector = defineCallSignature({ selector: shapes.eventSelectorShape });
 const moved = defineCallSignature({ selector: shapes.eventSelectorShape, at: integerShape });
@@ -76,8 +83,10 @@ const ofSomeTopic = defineCallSignature({ topic: optional(textShape) });
 const ofEvent = defineCallSignature({ topic: textShape, id: textShape });
 const ofSchedule = { topic: textShape, name: textShape };
 const ofGroup = { group: textShape, topic: textShape };
-const ofDeadLetters = defineCallSignature({ selector: shapes.deadLetterSelector });
-const ofReplay = withSynchronousResult(defineCallSignature({ options: shapes.replayOptions }));
+const ofDeadLetters = defineCallSignature({ selector: shapes.deadLetterSelectorShape });
+const ofReplay = markSignatureSynchronous(
+  defineCallSignature({ options: shapes.replayOptionsShape }),
+);
 
 const custom = { at: "custom" } as const;
 const meta = { at: "meta" } as const;
@@ -86,89 +95,92 @@ const atTopic = { at: "topic", merge: "custom" } as const;
  * Routing for schedule operations. The first shard's response is enough, because a divided topic
  * has no schedules and all its shards respond alike.
  */
-const ofSchedules = { at: "topic", merge: "first" } as const;
+const scheduleRouting = { at: "topic", merge: "first" } as const;
 
 const publishing: EventOperationSpec = {
   ...custom,
   takes: published,
-  includes: ([, options]) => (hasReplaceOption(fieldOf(options, "replace")) ? [cancel] : []),
+  includes: ([, options]) =>
+    hasReplaceOption(readUnvalidatedField(options, "replace")) ? [cancel] : [],
 };
 
 function seeking([options]: OperationArguments): readonly RequestedCommand[] {
-  const isShared = (fieldOf(options, "group") ?? "") !== "";
-  return isShared && fieldOf(options, "replay") === true ? [seek] : [];
+  const isShared = (readUnvalidatedField(options, "group") ?? "") !== "";
+  return isShared && readUnvalidatedField(options, "replay") === true ? [seek] : [];
 }
 
 const verb = (isPaused: boolean): string => (isPaused ? "paused" : "resumed");
 
 const events = {
-  publish: defineEventOperation(publish, topicOfRequest, publishing),
-  publishBatch: defineEventOperation(publish, topicsOfEvents, {
+  publish: defineEventOperation(publish, extractRequestTopic, publishing),
+  publishBatch: defineEventOperation(publish, extractEventTopics, {
     ...publishing,
-    takes: defineCallSignature({ events: shapes.eventList, options: publishOptions }),
+    takes: defineCallSignature({ events: shapes.eventListShape, options: publishOptions }),
   }),
-  subscribe: defineEventOperation(subscribe, topicOfRequest, {
+  subscribe: defineEventOperation(subscribe, extractRequestTopic, {
     ...meta,
-    takes: withSynchronousResult(defineCallSignature({ options: shapes.subscribeOptions })),
+    takes: markSignatureSynchronous(defineCallSignature({ options: shapes.subscribeOptionsShape })),
     includes: seeking,
   }),
-  work: defineEventOperation(subscribe, topicOfRequest, {
+  work: defineEventOperation(subscribe, extractRequestTopic, {
     ...meta,
-    takes: withSynchronousResult(
-      defineCallSignature({ options: shapes.workOptions, handler: functionShape }),
+    takes: markSignatureSynchronous(
+      defineCallSignature({ options: shapes.workOptionsShape, handler: functionShape }),
     ),
     includes: seeking,
   }),
-  replay: defineEventOperation(replay, topicOfRequest, { ...custom, takes: ofReplay }),
-  cancel: defineEventOperation(cancel, topicOfRequest, { ...custom, takes: ofSelector }),
-  cancelEvents: defineEventOperation(cancel, topicOfRequest, {
+  replay: defineEventOperation(replay, extractRequestTopic, { ...custom, takes: ofReplay }),
+  cancel: defineEventOperation(cancel, extractRequestTopic, { ...custom, takes: ofSelector }),
+  cancelEvents: defineEventOperation(cancel, extractRequestTopic, {
     ...atTopic,
     takes: ofSelector,
     audit: defineAuditCallback<"cancelEvents">(([selector], { changed }, actor) => {
       return eventsAuditEntry({ selector, count: changed }, actor);
     }),
   }),
-  reschedule: defineEventOperation(reschedule, topicOfRequest, { ...custom, takes: moved }),
-  rescheduleEvents: defineEventOperation(reschedule, topicOfRequest, {
+  reschedule: defineEventOperation(reschedule, extractRequestTopic, { ...custom, takes: moved }),
+  rescheduleEvents: defineEventOperation(reschedule, extractRequestTopic, {
     ...atTopic,
     takes: moved,
     audit: defineAuditCallback<"rescheduleEvents">(([selector, at], { changed }, actor) => {
       return eventsAuditEntry({ selector, count: changed, at }, actor);
     }),
   }),
-  get: defineEventOperation(readRule("event.get"), topicAtArgument(0), {
+  get: defineEventOperation(readRule("event.get"), topicExtractorForArgument(0), {
     ...atTopic,
     takes: ofEvent,
   }),
-  eventState: defineEventOperation(readRule("event.state"), topicAtArgument(0), {
+  eventState: defineEventOperation(readRule("event.state"), topicExtractorForArgument(0), {
     ...atTopic,
     takes: ofEvent,
   }),
-  listPending: defineEventOperation(readRule("event.pending"), topicOfRequest, {
+  listPending: defineEventOperation(readRule("event.pending"), extractRequestTopic, {
     ...atTopic,
-    takes: defineCallSignature({ query: shapes.pendingQuery }),
+    takes: defineCallSignature({ query: shapes.pendingQueryShape }),
   }),
 };
 
 const policyTopics: TopicExtractor = ([topic, policy]) => {
-  return [topic, fieldOf(policy, "deadLetterTopic")].filter((each) => typeof each === "string");
+  return [topic, readUnvalidatedField(policy, "deadLetterTopic")].filter(
+    (each) => typeof each === "string",
+  );
 };
 
 const results = {
   result: defineEventOperation(
     parseCommandRule("event.result read event slow observe blocking"),
-    topicAtArgument(0),
+    topicExtractorForArgument(0),
     {
       ...custom,
       takes: defineCallSignature({
         topic: textShape,
         id: textShape,
-        options: optional(shapes.resultOptions),
+        options: optional(shapes.resultOptionsShape),
       }),
     },
   ),
   reportProgress: {
-    ...defineDeliveryOperation(settleRule("event.progress")),
+    ...defineDeliveryOperation(ackImpliedRule("event.progress")),
     ...defineCallSignature({ deliveryId: textShape, progress: textShape }),
     isUnlimited: false,
   },
@@ -176,34 +188,40 @@ const results = {
   setFailurePolicy: defineEventOperation(maintenanceRule("setfailurepolicy"), policyTopics, {
     ...custom,
     merge: "first",
-    takes: defineCallSignature({ topic: textShape, policy: shapes.failurePolicy }),
+    takes: defineCallSignature({ topic: textShape, policy: shapes.failurePolicyShape }),
     includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
-  getBatch: defineEventOperation(readRule("getbatch"), noTopics, {
+  getBatch: defineEventOperation(readRule("getbatch"), extractNoTopics, {
     ...custom,
     takes: defineCallSignature({ id: textShape }),
   }),
-  listBatchChildren: defineEventOperation(readRule("listbatchchildren"), noTopics, {
+  listBatchChildren: defineEventOperation(readRule("listbatchchildren"), extractNoTopics, {
     ...custom,
-    takes: defineCallSignature({ query: shapes.batchChildrenQuery }),
+    takes: defineCallSignature({ query: shapes.batchChildrenQueryShape }),
   }),
 };
 
 const deadLetters = {
-  listDeadLetters: defineEventOperation(readRule("listdeadletters"), topicOfRequest, {
+  listDeadLetters: defineEventOperation(readRule("listdeadletters"), extractRequestTopic, {
     ...atTopic,
-    takes: defineCallSignature({ query: shapes.deadLetterQuery }),
+    takes: defineCallSignature({ query: shapes.deadLetterQueryShape }),
   }),
-  redriveDeadLetters: defineEventOperation(maintenanceRule("redrivedeadletters"), topicOfRequest, {
-    takes: ofDeadLetters,
-    at: "topic",
-    merge: "sum",
-    audit: defineAuditCallback<"redriveDeadLetters">(([{ topic, group, ids }], count) => {
-      const detail = countWithNoun(count, "dead letter");
-      return count > 0 && { operation: "delivered dead letters again", topic, group, ids, detail };
-    }),
-  }),
-  purgeDeadLetters: defineEventOperation(adminRule("purgedeadletters"), topicOfRequest, {
+  redriveDeadLetters: defineEventOperation(
+    maintenanceRule("redrivedeadletters"),
+    extractRequestTopic,
+    {
+      takes: ofDeadLetters,
+      at: "topic",
+      merge: "sum",
+      audit: defineAuditCallback<"redriveDeadLetters">(([{ topic, group, ids }], count) => {
+        const detail = countWithNoun(count, "dead letter");
+        return (
+          count > 0 && { operation: "delivered dead letters again", topic, group, ids, detail }
+        );
+      }),
+    },
+  ),
+  purgeDeadLetters: defineEventOperation(adminRule("purgedeadletters"), extractRequestTopic, {
     takes: ofDeadLetters,
     at: "topic",
     merge: "sum",
@@ -215,8 +233,8 @@ const deadLetters = {
 };
 
 const schedules = {
-  schedule: defineEventOperation(maintenanceRule("schedule"), topicOfRequest, {
-    ...ofSchedules,
+  schedule: defineEventOperation(maintenanceRule("schedule"), extractRequestTopic, {
+    ...scheduleRouting,
     ...custom,
     takes: defineCallSignature({ schedule: shapes.scheduleInputShape }),
     includes: () => [publish],
@@ -224,52 +242,60 @@ const schedules = {
       return { operation: "set the schedule", topic, detail: `${name}: ${cron}` };
     }),
   }),
-  listSchedules: defineEventOperation(readRule("listschedules"), topicAtArgument(0), {
-    ...ofSchedules,
+  listSchedules: defineEventOperation(readRule("listschedules"), topicExtractorForArgument(0), {
+    ...scheduleRouting,
     ...custom,
     takes: ofSomeTopic,
   }),
-  pauseSchedule: defineEventOperation(maintenanceRule("pauseschedule"), topicAtArgument(0), {
-    ...ofSchedules,
-    takes: defineCallSignature({ ...ofSchedule, paused: booleanOrBitShape }),
-    audit: defineAuditCallback<"pauseSchedule">(([topic, name, isPaused]) => {
-      return { operation: `${verb(isPaused)} the schedule`, topic, detail: name };
-    }),
-  }),
-  runSchedule: defineEventOperation(maintenanceRule("runschedule"), topicAtArgument(0), {
-    ...ofSchedules,
+  pauseSchedule: defineEventOperation(
+    maintenanceRule("pauseschedule"),
+    topicExtractorForArgument(0),
+    {
+      ...scheduleRouting,
+      takes: defineCallSignature({ ...ofSchedule, paused: booleanOrBitShape }),
+      audit: defineAuditCallback<"pauseSchedule">(([topic, name, isPaused]) => {
+        return { operation: `${verb(isPaused)} the schedule`, topic, detail: name };
+      }),
+    },
+  ),
+  runSchedule: defineEventOperation(maintenanceRule("runschedule"), topicExtractorForArgument(0), {
+    ...scheduleRouting,
     takes: defineCallSignature(ofSchedule),
     includes: () => [publish],
     audit: defineAuditCallback<"runSchedule">(([topic, name], { id }) => {
       return { operation: "ran the schedule", topic, ids: [id], detail: name };
     }),
   }),
-  deleteSchedule: defineEventOperation(maintenanceRule("deleteschedule"), topicAtArgument(0), {
-    ...ofSchedules,
-    takes: defineCallSignature(ofSchedule),
-    audit: defineAuditCallback<"deleteSchedule">(([topic, name], isDone) => {
-      return isDone && { operation: "deleted the schedule", topic, detail: name };
-    }),
-  }),
-  previewSchedule: defineEventOperation(readRule("previewschedule"), noTopics, {
+  deleteSchedule: defineEventOperation(
+    maintenanceRule("deleteschedule"),
+    topicExtractorForArgument(0),
+    {
+      ...scheduleRouting,
+      takes: defineCallSignature(ofSchedule),
+      audit: defineAuditCallback<"deleteSchedule">(([topic, name], isDone) => {
+        return isDone && { operation: "deleted the schedule", topic, detail: name };
+      }),
+    },
+  ),
+  previewSchedule: defineEventOperation(readRule("previewschedule"), extractNoTopics, {
     ...meta,
     takes: defineCallSignature({
-      schedule: shapes.schedulePreviewInput,
-      options: optional(shapes.previewOptions),
+      schedule: shapes.schedulePreviewInputShape,
+      options: optional(shapes.schedulePreviewOptionsShape),
     }),
   }),
 };
 
 const topics = {
-  configureTopic: defineEventOperation(adminRule("configuretopic"), topicAtArgument(0), {
-    takes: defineCallSignature({ topic: textShape, settings: shapes.topicSettings }),
+  configureTopic: defineEventOperation(adminRule("configuretopic"), topicExtractorForArgument(0), {
+    takes: defineCallSignature({ topic: textShape, settings: shapes.topicSettingsShape }),
     at: "custom",
     merge: "topic",
     audit: defineAuditCallback<"configureTopic">(([topic, settings]) => {
       return { operation: "configured the topic", topic, detail: formatAuditFields(settings) };
     }),
   }),
-  pauseTopic: defineEventOperation(adminRule("pausetopic"), topicAtArgument(0), {
+  pauseTopic: defineEventOperation(adminRule("pausetopic"), topicExtractorForArgument(0), {
     takes: defineCallSignature({ topic: textShape, paused: booleanOrBitShape }),
     at: "topic",
     merge: "topic",
@@ -277,28 +303,28 @@ const topics = {
       return { operation: `${verb(isPaused)} the topic`, topic };
     }),
   }),
-  deleteTopic: defineEventOperation(adminRule("deletetopic"), topicAtArgument(0), {
+  deleteTopic: defineEventOperation(adminRule("deletetopic"), topicExtractorForArgument(0), {
     ...custom,
     takes: defineCallSignature({ topic: textShape }),
     audit: defineAuditCallback<"deleteTopic">(([topic], isDone) => {
       return isDone && { operation: "deleted the topic", topic };
     }),
   }),
-  listTopics: defineEventOperation(readRule("listtopics"), noTopics, {
+  listTopics: defineEventOperation(readRule("listtopics"), extractNoTopics, {
     ...custom,
     takes: defineCallSignature(),
   }),
-  listPartitions: defineEventOperation(readRule("listpartitions"), topicAtArgument(0), {
+  listPartitions: defineEventOperation(readRule("listpartitions"), topicExtractorForArgument(0), {
     ...custom,
     takes: ofSomeTopic,
   }),
-  schedulerStatus: defineEventOperation(readRule("schedulerstatus"), noTopics, {
+  schedulerStatus: defineEventOperation(readRule("schedulerstatus"), extractNoTopics, {
     ...custom,
     takes: defineCallSignature({ partition: optional(int32Shape) }),
   }),
-  runRetention: defineEventOperation(adminRule("runretention"), topicOfRequest, {
+  runRetention: defineEventOperation(adminRule("runretention"), extractRequestTopic, {
     ...custom,
-    takes: defineCallSignature({ options: optional(shapes.retentionOptions) }),
+    takes: defineCallSignature({ options: optional(shapes.retentionOptionsShape) }),
     isForAll: true,
     audit: defineAuditCallback<"runRetention">(([{ topic } = {}], { eventsRemoved }) => {
       const detail = countWithNoun(eventsRemoved, "event");
@@ -308,26 +334,26 @@ const topics = {
 };
 
 const groups = {
-  createGroup: defineEventOperation(maintenanceRule("creategroup"), topicAtArgument(1), {
+  createGroup: defineEventOperation(maintenanceRule("creategroup"), topicExtractorForArgument(1), {
     ...atTopic,
     takes: defineCallSignature(ofGroup),
   }),
-  getGroup: defineEventOperation(readRule("getgroup"), noTopics, {
+  getGroup: defineEventOperation(readRule("getgroup"), extractNoTopics, {
     ...custom,
     takes: defineCallSignature({ group: textShape }),
   }),
-  listGroups: defineEventOperation(readRule("listgroups"), topicAtArgument(0), {
+  listGroups: defineEventOperation(readRule("listgroups"), topicExtractorForArgument(0), {
     ...custom,
     takes: ofSomeTopic,
   }),
-  deleteGroup: defineEventOperation(maintenanceRule("deletegroup"), topicAtArgument(1), {
+  deleteGroup: defineEventOperation(maintenanceRule("deletegroup"), topicExtractorForArgument(1), {
     ...atTopic,
     takes: defineCallSignature(ofGroup),
     audit: defineAuditCallback<"deleteGroup">(([group, topic], isDone) => {
       return isDone && { operation: "deleted the group", topic, group };
     }),
   }),
-  pauseGroup: defineEventOperation(maintenanceRule("pausegroup"), topicAtArgument(1), {
+  pauseGroup: defineEventOperation(maintenanceRule("pausegroup"), topicExtractorForArgument(1), {
     takes: defineCallSignature({ ...ofGroup, paused: booleanOrBitShape }),
     at: "topic",
     merge: "group",
@@ -335,21 +361,21 @@ const groups = {
       return { operation: `${verb(isPaused)} the group`, topic, group };
     }),
   }),
-  limitGroup: defineEventOperation(maintenanceRule("limitgroup"), topicAtArgument(1), {
-    takes: defineCallSignature({ ...ofGroup, limits: shapes.groupLimits }),
+  limitGroup: defineEventOperation(maintenanceRule("limitgroup"), topicExtractorForArgument(1), {
+    takes: defineCallSignature({ ...ofGroup, limits: shapes.groupLimitsShape }),
     at: "custom",
     merge: "group",
     audit: defineAuditCallback<"limitGroup">(([group, topic, limits]) => {
       return { operation: "limited the group", topic, group, detail: formatAuditFields(limits) };
     }),
   }),
-  listBlockedKeys: defineEventOperation(readRule("listblockedkeys"), topicOfRequest, {
+  listBlockedKeys: defineEventOperation(readRule("listblockedkeys"), extractRequestTopic, {
     ...atTopic,
-    takes: defineCallSignature({ query: shapes.blockedKeysQuery }),
+    takes: defineCallSignature({ query: shapes.blockedKeysQueryShape }),
   }),
-  seekGroup: defineEventOperation(seek, topicAtArgument(1), {
+  seekGroup: defineEventOperation(seek, topicExtractorForArgument(1), {
     ...atTopic,
-    takes: defineCallSignature({ ...ofGroup, to: shapes.seekTarget }),
+    takes: defineCallSignature({ ...ofGroup, to: shapes.seekTargetShape }),
     audit: defineAuditCallback<"seekGroup">(([group, topic, to]) => {
       return {
         operation: "moved the position of the group",
@@ -382,20 +408,23 @@ export const plainDataEventOperations: Readonly<Record<string, EventOperation>> 
   );
 
 /** The defaults for encoded operations, whose arguments the protocols validate while decoding. */
-const raw: EventOperationSpec = { ...custom, takes: defineCallSignature() };
-const take = { ...parseCommandRule("event.take event blocking slow"), ...consumePermissions };
+const encodedOperationDefaults: EventOperationSpec = { ...custom, takes: defineCallSignature() };
+const take = {
+  ...parseCommandRule("event.take event blocking slow"),
+  ...permissionsImplyingConsume,
+};
 
 /** The operations that acknowledge, reject, postpone or extend a delivery. */
 export const deliveryOperations = {
   ack: defineDeliveryOperation(writeRule("event.ack")),
-  nack: defineDeliveryOperation(settleRule("event.nack")),
-  postpone: defineDeliveryOperation(settleRule("event.postpone")),
-  extend: defineDeliveryOperation(settleRule("event.extend")),
+  nack: defineDeliveryOperation(ackImpliedRule("event.nack")),
+  postpone: defineDeliveryOperation(ackImpliedRule("event.postpone")),
+  extend: defineDeliveryOperation(ackImpliedRule("event.extend")),
 };
 
 function operationOfOutcome(outcome: unknown): EventOperation {
-  if (fieldOf(outcome, "ok") !== false) return deliveryOperations.ack;
-  return fieldOf(outcome, "isPostponed") === true
+  if (readUnvalidatedField(outcome, "ok") !== false) return deliveryOperations.ack;
+  return readUnvalidatedField(outcome, "isPostponed") === true
     ? deliveryOperations.postpone
     : deliveryOperations.nack;
 }
@@ -403,20 +432,26 @@ function operationOfOutcome(outcome: unknown): EventOperation {
 /** All event operations, including those that protocols call with encoded events. */
 export const eventOperations = {
   ...libraryEventOperations,
-  publishEncoded: defineEventOperation(publish, topicsOfEncodedEvents(false), publishing),
-  publishBatchEncoded: defineEventOperation(publish, topicsOfEncodedEvents(true), {
-    ...raw,
-    includes: () => (lastScannedEvents.replace ? [cancel] : []),
+  publishEncoded: defineEventOperation(publish, encodedEventsTopicExtractor(false), publishing),
+  publishBatchEncoded: defineEventOperation(publish, encodedEventsTopicExtractor(true), {
+    ...encodedOperationDefaults,
+    includes: () => (lastTopicScanEventList.replace ? [cancel] : []),
   }),
-  subscribeEncoded: defineEventOperation(subscribe, topicOfRequest, { ...raw, includes: seeking }),
-  takeEncoded: defineEventOperation(take, topicOfRequest, {
-    ...raw,
-    takes: withSynchronousResult(defineCallSignature()),
+  subscribeEncoded: defineEventOperation(subscribe, extractRequestTopic, {
+    ...encodedOperationDefaults,
+    includes: seeking,
   }),
-  replayEncoded: defineEventOperation(replay, topicOfRequest, { ...raw, takes: ofReplay }),
+  takeEncoded: defineEventOperation(take, extractRequestTopic, {
+    ...encodedOperationDefaults,
+    takes: markSignatureSynchronous(defineCallSignature()),
+  }),
+  replayEncoded: defineEventOperation(replay, extractRequestTopic, {
+    ...encodedOperationDefaults,
+    takes: ofReplay,
+  }),
   settleEncoded: {
     ...deliveryOperations.ack,
-    needs: (args, place) => operationOfOutcome(args[1]).needs(args, place),
+    needs: (args, scope) => operationOfOutcome(args[1]).needs(args, scope),
   },
   extendEncoded: deliveryOperations.extend,
 } satisfies Record<EventOperationName, EventOperation>;
@@ -429,7 +464,7 @@ export type EventOperationName = Exclude<
 /** Returns the operation with this name. A name missing from the table requires @admin. */
 export function eventOperationByName(name: string): EventOperation {
   if (Object.hasOwn(eventOperations, name)) return eventOperations[name as EventOperationName];
-  return defineEventOperation(adminRule(name), noTopics, raw);
+  return defineEventOperation(adminRule(name), extractNoTopics, encodedOperationDefaults);
 }
 
 /** The operations that are not RESP commands, keyed by their names in ACL rules. */
@@ -439,7 +474,7 @@ export const eventOperationsByAclName: ReadonlyMap<string, EventOperation> = new
     .map((operation) => [operation.rule.command, operation]),
 );
 
-export const withEventsArgumentChecks = withArgumentChecks<EventsApi>(
+export const withEventsArgumentChecks = createArgumentCheckWrapper<EventsApi>(
   "events",
   libraryEventOperations,
 );
@@ -448,24 +483,24 @@ export const withEventsArgumentChecks = withArgumentChecks<EventsApi>(
  * The event signatures in an async transaction. Methods that return counts are omitted, because the
  * counts are unknown until commit.
  */
-export const remoteEventScopeSignatures: CallSignatures<
+export const remoteTxEventCallSignatures: CallSignatures<
   Omit<EventsScope, "cancelEvents" | "rescheduleEvents">
 > = {
   publish: published,
-  startBatch: defineCallSignature({ batch: shapes.batchInput }),
+  startBatch: defineCallSignature({ batch: shapes.batchInputShape }),
   cancel: ofSelector,
   reschedule: moved,
-  ack: defineCallSignature({ delivery: shapes.deliveryOrId, options: anyValueShape }),
+  ack: defineCallSignature({ delivery: shapes.deliveryOrIdShape, options: anyValueShape }),
   nack: defineCallSignature({
-    delivery: shapes.deliveryOrId,
+    delivery: shapes.deliveryOrIdShape,
     error: optional(anyValueShape),
     options: optional(nackOptionsShape),
   }),
-  postpone: defineCallSignature({ delivery: shapes.deliveryOrId, delayMs: numberShape }),
+  postpone: defineCallSignature({ delivery: shapes.deliveryOrIdShape, delayMs: numberShape }),
 };
 
-export const eventScopeSignatures: CallSignatures<EventsScope> = {
-  ...remoteEventScopeSignatures,
+export const txEventCallSignatures: CallSignatures<EventsScope> = {
+  ...remoteTxEventCallSignatures,
   cancelEvents: ofSelector,
   rescheduleEvents: moved,
 };

@@ -12,21 +12,21 @@ import { eventOperationByName, eventOperations } from "./event-operations.ts";
 import { throwAccessDenied } from "../auth/request-auth.ts";
 import { authorizeOperation } from "./authorize.ts";
 import type { OperationCaller } from "./authorize.ts";
-import type { OperationArguments, Operation } from "./operation.ts";
-import { redactResponse, maySeePayloads } from "./payload-permissions.ts";
+import type { OperationArguments, OperationDefinition } from "./operation.ts";
+import { redactPayloadsInResponse, maySeePayloads } from "./payload-permissions.ts";
 import type { Account } from "../auth/users.ts";
 
 /** The ACL command that governs access to a namespace's statistics. */
 const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow", "observe"] };
 
-export interface EventsUser extends OperationCaller {
+export interface EventOperationCaller extends OperationCaller {
   readonly account: Account;
 }
 
 /** Wraps a namespace's events for an account. Every call is checked against the current rules. */
 export function withEventPermissionChecks<Events extends Partial<EventsApi & EncodedEventsApi>>(
   events: Events,
-  user: EventsUser,
+  user: EventOperationCaller,
 ): Events {
   const views = new Map<string, Partial<EventsApi & EncodedEventsApi>>();
   // Each operation has its own view, because ACL selectors can make different topics visible to it.
@@ -54,14 +54,22 @@ export function withEventPermissionChecks<Events extends Partial<EventsApi & Enc
           return Promise.reject(error);
         }
         const answer: unknown = Reflect.apply(value, shown, args);
-        return redactResponse(user.account.access, { operation: String(name), args }, answer);
+        return redactPayloadsInResponse(
+          user.account.access,
+          { operation: String(name), args },
+          answer,
+        );
       };
     },
   });
 }
 
 /** Throws PERMISSION_DENIED unless the user may call this member of the events interface. */
-export function authorizeEventCall(user: EventsUser, name: string, args: OperationArguments): void {
+export function authorizeEventCall(
+  user: EventOperationCaller,
+  name: string,
+  args: OperationArguments,
+): void {
   const { account } = user;
   const operation = eventOperationByName(name);
   authorizeOperation(user, operation, args);
@@ -79,7 +87,7 @@ export function authorizeEventCall(user: EventsUser, name: string, args: Operati
 
 /** Returns an operation's access requests for the given topics, which are binary strings. */
 export function topicAccessRequests(
-  operation: Operation,
+  operation: OperationDefinition,
   namespace: string,
   keys: readonly string[],
 ): readonly AccessRequest[] {
@@ -91,7 +99,7 @@ export function topicAccessRequests(
 
 /** Returns the permissions that a consumer must keep for as long as it is subscribed. */
 export function consumerAccessRequests(topic: string, namespace: string): readonly AccessRequest[] {
-  const place = { namespace, topicOfDelivery: () => ({ topic, namespace }) };
+  const scope = { namespace, topicOfDelivery: () => ({ topic, namespace }) };
   const { subscribeEncoded, settleEncoded } = eventOperations;
-  return [...subscribeEncoded.needs([{ topic }], place), ...settleEncoded.needs([""], place)];
+  return [...subscribeEncoded.needs([{ topic }], scope), ...settleEncoded.needs([""], scope)];
 }

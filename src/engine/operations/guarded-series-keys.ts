@@ -3,11 +3,11 @@
  * credentials.
  */
 import { CronosError } from "../../base/errors.ts";
-import type { SeriesAccess } from "./series-access.ts";
+import type { SeriesAccessControl } from "./series-access.ts";
 import { parseSeriesCredentials } from "../series/access/series-credentials.ts";
-import type { SeriesApiKeys } from "../series/access/series-keys.ts";
+import type { SeriesApiKeyStore } from "../series/access/series-keys.ts";
 
-export type ApiKeyOperations = Pick<SeriesApiKeys, "create" | "list" | "drop">;
+export type ApiKeyOperations = Pick<SeriesApiKeyStore, "create" | "list" | "drop">;
 
 /**
  * Wraps `keys` so that each call throws UNAUTHENTICATED or PERMISSION_DENIED for a
@@ -15,7 +15,7 @@ export type ApiKeyOperations = Pick<SeriesApiKeys, "create" | "list" | "drop">;
  */
 export function withApiKeyAdminCheck(
   keys: ApiKeyOperations,
-  access: Pick<SeriesAccess, "authenticate">,
+  access: Pick<SeriesAccessControl, "authenticate">,
   { header, client }: { readonly header: string | undefined; readonly client: string },
 ): ApiKeyOperations {
   const check = (): void => {

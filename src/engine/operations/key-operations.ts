@@ -42,15 +42,15 @@ import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";
 import {
-  withSynchronousResult,
-  withArgumentChecks,
+  markSignatureSynchronous,
+  createArgumentCheckWrapper,
   defineCallSignature,
   withRestParameter,
-  withItemLimit,
+  withArgumentItemLimit,
 } from "./check-calls.ts";
 import type { CallSignature } from "./check-calls.ts";
-import { fieldOf, namespaceAccessRequest, parseCommandRule } from "./operation.ts";
-import type { OperationArguments, Operation } from "./operation.ts";
+import { readUnvalidatedField, namespaceAccessRequest, parseCommandRule } from "./operation.ts";
+import type { OperationArguments, OperationDefinition } from "./operation.ts";
 
 /**
  * The keys that an operation uses, which determine its permissions, its shard and its locks.
@@ -63,15 +63,19 @@ import type { OperationArguments, Operation } from "./operation.ts";
  */
 export type KeyAccessPattern = "key" | "keys" | "near" | "range" | "any";
 
-export interface KeyOperation extends Operation {
+export interface KeyOperation extends OperationDefinition {
   readonly reach: KeyAccessPattern;
 }
 
-function on(command: string, row: CallSignature, reach: KeyAccessPattern = "key"): KeyOperation {
+function defineKeyOperation(
+  command: string,
+  row: CallSignature,
+  reach: KeyAccessPattern = "key",
+): KeyOperation {
   const rule = parseCommandRule(command);
   const writes = rule.categories.includes("write");
-  const needs: Operation["needs"] = (args, { namespace }) => {
-    const getsOld = command === "set" && fieldOf(args[2], "get") === true;
+  const needs: OperationDefinition["needs"] = (args, { namespace }) => {
+    const getsOld = command === "set" && readUnvalidatedField(args[2], "get") === true;
     const uses = keyAccessesOfCommand({ name: rule.command, writes, getsOld }, keysIn(args, reach));
     const ranges = reach === "range" ? [rangeIn(args[0])] : [];
     return [{ ...namespaceAccessRequest(namespace, rule), uses, ranges }];
@@ -86,7 +90,7 @@ function keysIn(args: OperationArguments, reach: KeyAccessPattern): readonly str
 
 function rangeIn(options: unknown): NonNullable<AccessRequest["ranges"]>[number] {
   const boundOf = (name: string): string | undefined => {
-    const bound = fieldOf(options, name);
+    const bound = readUnvalidatedField(options, name);
     return bound === undefined ? undefined : binaryOf(bound);
   };
   return { begin: boundOf("begin"), end: boundOf("end") };
@@ -130,19 +134,22 @@ const ofMember = defineCallSignature({ key: textOrBytesShape, member: storableVa
 const ofMembers = withRestParameter(ofKey, "members", storableValueShape);
 
 const list = {
-  push: on("rpush", withRestParameter(ofKey, "values", storableValueShape)),
-  unshift: on("lpush", withRestParameter(ofKey, "values", storableValueShape)),
-  pop: on("rpop", ofKey),
-  shift: on("lpop", ofKey),
-  take: on("blpop", ofWait),
-  wait: on("blpop", ofWait),
-  length: on("llen", ofKey),
-  at: on("lindex", defineCallSignature({ key: textOrBytesShape, index: integerShape })),
-  set: on(
+  push: defineKeyOperation("rpush", withRestParameter(ofKey, "values", storableValueShape)),
+  unshift: defineKeyOperation("lpush", withRestParameter(ofKey, "values", storableValueShape)),
+  pop: defineKeyOperation("rpop", ofKey),
+  shift: defineKeyOperation("lpop", ofKey),
+  take: defineKeyOperation("blpop", ofWait),
+  wait: defineKeyOperation("blpop", ofWait),
+  length: defineKeyOperation("llen", ofKey),
+  at: defineKeyOperation(
+    "lindex",
+    defineCallSignature({ key: textOrBytesShape, index: integerShape }),
+  ),
+  set: defineKeyOperation(
     "lset",
     defineCallSignature({ key: textOrBytesShape, index: integerShape, value: storableValueShape }),
   ),
-  range: on(
+  range: defineKeyOperation(
     "lrange",
     defineCallSignature({
       key: textOrBytesShape,
@@ -150,8 +157,8 @@ const list = {
       stop: optional(integerShape),
     }),
   ),
-  trim: on("ltrim", ofSpan),
-  remove: on(
+  trim: defineKeyOperation("ltrim", ofSpan),
+  remove: defineKeyOperation(
     "lrem",
     defineCallSignature({
       key: textOrBytesShape,
@@ -167,11 +174,11 @@ const setPage = objectWithFields<SetPageOptions>({
 });
 
 const sets = {
-  add: on("sadd", ofMembers),
-  delete: on("srem", ofMembers),
-  has: on("sismember", ofMember),
-  size: on("scard", ofKey),
-  members: on(
+  add: defineKeyOperation("sadd", ofMembers),
+  delete: defineKeyOperation("srem", ofMembers),
+  has: defineKeyOperation("sismember", ofMember),
+  size: defineKeyOperation("scard", ofKey),
+  members: defineKeyOperation(
     "smembers",
     defineCallSignature({ key: textOrBytesShape, options: optional(setPage) }),
   ),
@@ -218,17 +225,17 @@ const ofEntries = defineCallSignature({
 });
 
 const sorted = {
-  add: on(
+  add: defineKeyOperation(
     "zadd",
     defineCallSignature({ key: textOrBytesShape, entry, options: optional(conditions) }),
   ),
-  addMany: on("zadd", withItemLimit(ofEntries, 1)),
-  increment: on(
+  addMany: defineKeyOperation("zadd", withArgumentItemLimit(ofEntries, 1)),
+  increment: defineKeyOperation(
     "zincrby",
     defineCallSignature({ key: textOrBytesShape, member: storableValueShape, by: someScore }),
   ),
-  score: on("zscore", ofMember),
-  rank: on(
+  score: defineKeyOperation("zscore", ofMember),
+  rank: defineKeyOperation(
     "zrank",
     defineCallSignature({
       key: textOrBytesShape,
@@ -236,27 +243,27 @@ const sorted = {
       options: optional(objectWithFields(order)),
     }),
   ),
-  size: on("zcard", ofKey),
-  count: on("zcount", ofScores),
-  range: on(
+  size: defineKeyOperation("zcard", ofKey),
+  count: defineKeyOperation("zcount", ofScores),
+  range: defineKeyOperation(
     "zrange",
     defineCallSignature({ key: textOrBytesShape, options: optional(sortedRange) }),
   ),
-  delete: on("zrem", ofMembers),
-  deleteByScore: on(
+  delete: defineKeyOperation("zrem", ofMembers),
+  deleteByScore: defineKeyOperation(
     "zremrangebyscore",
     defineCallSignature({ key: textOrBytesShape, bounds: definedBounds }),
   ),
-  deleteByRank: on("zremrangebyrank", ofSpan),
-  popMin: on("zpopmin", ofKey),
-  popMax: on("zpopmax", ofKey),
-  take: on("bzpopmin", ofWait),
-  wait: on("bzpopmin", ofWait),
+  deleteByRank: defineKeyOperation("zremrangebyrank", ofSpan),
+  popMin: defineKeyOperation("zpopmin", ofKey),
+  popMax: defineKeyOperation("zpopmax", ofKey),
+  take: defineKeyOperation("bzpopmin", ofWait),
+  wait: defineKeyOperation("bzpopmin", ofWait),
 };
 
 export const keyOperations = {
-  get: on("get", ofKey),
-  set: on(
+  get: defineKeyOperation("get", ofKey),
+  set: defineKeyOperation(
     "set",
     defineCallSignature({
       key: textOrBytesShape,
@@ -264,24 +271,33 @@ export const keyOperations = {
       options: optional(setOptions),
     }),
   ),
-  delete: on("del", ofKeys, "keys"),
-  exists: on("exists", ofKeys, "keys"),
-  expire: on("pexpire", defineCallSignature({ key: textOrBytesShape, ms: numberShape })),
-  ttl: on("pttl", ofKey),
-  persist: on("persist", ofKey),
-  increment: on("incrby", defineCallSignature({ key: textOrBytesShape, by: optional(int64Shape) })),
-  type: on("type", ofKey),
+  delete: defineKeyOperation("del", ofKeys, "keys"),
+  exists: defineKeyOperation("exists", ofKeys, "keys"),
+  expire: defineKeyOperation(
+    "pexpire",
+    defineCallSignature({ key: textOrBytesShape, ms: numberShape }),
+  ),
+  ttl: defineKeyOperation("pttl", ofKey),
+  persist: defineKeyOperation("persist", ofKey),
+  increment: defineKeyOperation(
+    "incrby",
+    defineCallSignature({ key: textOrBytesShape, by: optional(int64Shape) }),
+  ),
+  type: defineKeyOperation("type", ofKey),
   hash: {
-    get: on("hget", defineCallSignature({ key: textOrBytesShape, field: textOrBytesShape })),
-    set: on(
+    get: defineKeyOperation(
+      "hget",
+      defineCallSignature({ key: textOrBytesShape, field: textOrBytesShape }),
+    ),
+    set: defineKeyOperation(
       "hset",
-      withItemLimit(
+      withArgumentItemLimit(
         defineCallSignature({ key: textOrBytesShape, fields: recordOf(storableValueShape) }),
       ),
     ),
-    delete: on("hdel", withRestParameter(ofKey, "fields", textOrBytesShape)),
-    getAll: on("hgetall", ofKey),
-    increment: on(
+    delete: defineKeyOperation("hdel", withRestParameter(ofKey, "fields", textOrBytesShape)),
+    getAll: defineKeyOperation("hgetall", ofKey),
+    increment: defineKeyOperation(
       "hincrby",
       defineCallSignature({
         key: textOrBytesShape,
@@ -293,9 +309,9 @@ export const keyOperations = {
   list,
   sets,
   sorted,
-  scan: on(
+  scan: defineKeyOperation(
     "scan",
-    withSynchronousResult(defineCallSignature({ options: optional(scanOptions) })),
+    markSignatureSynchronous(defineCallSignature({ options: optional(scanOptions) })),
     "any",
   ),
 };
@@ -312,38 +328,38 @@ const watchOptions = objectWithFields<{ readonly signal?: AbortSignal }>({
 
 function numbers(type: string, shape: Shape) {
   return {
-    get: on(`zget.${type} read zmap fast`, ofKey),
-    set: on(
+    get: defineKeyOperation(`zget.${type} read zmap fast`, ofKey),
+    set: defineKeyOperation(
       `zset.${type} write zmap fast`,
       defineCallSignature({ key: textOrBytesShape, value: shape }),
     ),
-    increment: on(
+    increment: defineKeyOperation(
       `zinc.${type} write zmap fast`,
       defineCallSignature({ key: textOrBytesShape, delta: shape }),
     ),
   };
 }
 
-export const orderedMapScopeOperations = {
-  get: on("zget read zmap fast", ofKey),
-  set: on(
+export const orderedMapTxOperations = {
+  get: defineKeyOperation("zget read zmap fast", ofKey),
+  set: defineKeyOperation(
     "zset write zmap fast",
     defineCallSignature({ key: textOrBytesShape, value: storableValueShape }),
   ),
-  delete: on("zdel write zmap fast", ofKey),
-  deleteRange: on(
+  delete: defineKeyOperation("zdel write zmap fast", ofKey),
+  deleteRange: defineKeyOperation(
     "zdelrange write zmap slow",
     defineCallSignature({ bounds: objectWithFields<ZMapBounds>(bounds) }),
     "range",
   ),
-  range: on("zgetrange read zmap slow", defineCallSignature({ range }), "range"),
-  key: on(
+  range: defineKeyOperation("zgetrange read zmap slow", defineCallSignature({ range }), "range"),
+  key: defineKeyOperation(
     "zgetkey read zmap fast",
     defineCallSignature({ key: textOrBytesShape, selector: oneOf(keySelectors) }),
     "near",
   ),
   // `param` must be bytes: it is used bit by bit, so a number's decimal text would be wrong.
-  mutate: on(
+  mutate: defineKeyOperation(
     "zmutate write zmap fast",
     defineCallSignature({
       key: textOrBytesShape,
@@ -357,16 +373,20 @@ export const orderedMapScopeOperations = {
 };
 
 export const orderedMapOperations = {
-  ...orderedMapScopeOperations,
-  watch: on(
+  ...orderedMapTxOperations,
+  watch: defineKeyOperation(
     "zwatch read zmap blocking slow",
     defineCallSignature({ key: textOrBytesShape, options: optional(watchOptions) }),
   ),
 };
 
-function onTree(word: string, kind: "read" | "write", row: CallSignature): Operation {
+function defineNamespaceOperation(
+  word: string,
+  kind: "read" | "write",
+  row: CallSignature,
+): OperationDefinition {
   const rule = parseCommandRule(`namespace|${word} ${kind} namespace slow`);
-  const needs: Operation["needs"] = (args, { namespace, namesBelow = () => [] }) => {
+  const needs: OperationDefinition["needs"] = (args, { namespace, namesBelow = () => [] }) => {
     const paths = args.filter((each) => typeof each === "string");
     return [
       {
@@ -381,17 +401,28 @@ function onTree(word: string, kind: "read" | "write", row: CallSignature): Opera
 const ofPath = defineCallSignature({ path: textShape });
 
 export const namespaceOperations = {
-  create: onTree("create", "write", ofPath),
-  exists: onTree("exists", "read", ofPath),
-  list: onTree("list", "read", defineCallSignature({ path: optional(textShape) })),
-  move: onTree("move", "write", defineCallSignature({ from: textShape, to: textShape })),
-  remove: onTree("remove", "write", ofPath),
-  purge: onTree("purge", "write", ofPath),
+  create: defineNamespaceOperation("create", "write", ofPath),
+  exists: defineNamespaceOperation("exists", "read", ofPath),
+  list: defineNamespaceOperation(
+    "list",
+    "read",
+    defineCallSignature({ path: optional(textShape) }),
+  ),
+  move: defineNamespaceOperation(
+    "move",
+    "write",
+    defineCallSignature({ from: textShape, to: textShape }),
+  ),
+  remove: defineNamespaceOperation("remove", "write", ofPath),
+  purge: defineNamespaceOperation("purge", "write", ofPath),
 };
 
-export const withKeysArgumentChecks = withArgumentChecks<KeysApi>("keys", keyOperations);
-export const withZMapArgumentChecks = withArgumentChecks<ZMapApi>("zmap()", orderedMapOperations);
-export const withNamespacesArgumentChecks = withArgumentChecks<NamespacesApi>(
+export const withKeysArgumentChecks = createArgumentCheckWrapper<KeysApi>("keys", keyOperations);
+export const withZMapArgumentChecks = createArgumentCheckWrapper<ZMapApi>(
+  "zmap()",
+  orderedMapOperations,
+);
+export const withNamespacesArgumentChecks = createArgumentCheckWrapper<NamespacesApi>(
   "namespaces",
   namespaceOperations,
 );

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { defineCallSignature } from "./check-calls.ts";
 import {
   flattenOperations,
-  implementOperations,
-  methodInvoker,
+  createApiFromOperations,
+  createMethodInvoker,
   namespaceAccessRequest,
   parseCommandRule,
 } from "./operation.ts";
@@ -19,12 +19,12 @@ const row = (text: string) => {
 };
 const table = { get: row("get read"), hash: { set: row("hset write hash") } };
 
-test("flattenOperations(), implementOperations() and methodInvoker() agree on the dotted names of nested rows", () => {
-  const apiOf = implementOperations<object, string>(table, (name, { rule }) => {
+test("flattenOperations(), createApiFromOperations() and createMethodInvoker() agree on the dotted names of nested rows", () => {
+  const apiOf = createApiFromOperations<object, string>(table, (name, { rule }) => {
     return (target, [key]) => `${name} ${rule.command} ${target} ${String(key)}`;
   });
   const results = flattenOperations(table).map(([name]) =>
-    methodInvoker(name)(apiOf("here"), ["k"]),
+    createMethodInvoker(name)(apiOf("here"), ["k"]),
   );
   assert.deepEqual(results, ["get get here k", "hash.set hset here k"]);
 });

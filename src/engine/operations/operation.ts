@@ -9,7 +9,7 @@ import type { AuditActor, AuditEntry } from "../auth/audit-log.ts";
 import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
 import type { DeliveryTopic } from "../events/encoded-events.ts";
 import type { CallSignature } from "./check-calls.ts";
-import { redisCategoriesByCommand } from "./redis-categories.ts";
+import { redisAclCategoriesByCommand } from "./redis-categories.ts";
 
 /** An operation's arguments in the library's form. They may not have been validated yet. */
 export type OperationArguments = readonly unknown[];
@@ -25,7 +25,7 @@ export interface OperationScope {
   readonly topicOfDelivery?: ((id: string) => DeliveryTopic | undefined) | undefined;
 }
 
-export interface Operation extends CallSignature {
+export interface OperationDefinition extends CallSignature {
   /** The command name and categories that ACL rules match for this operation. */
   readonly rule: RequestedCommand;
   /**
@@ -48,23 +48,23 @@ export interface Operation extends CallSignature {
 }
 
 /** A table of operations, nested in the same way as the interface that it describes. */
-export interface OperationTable<Kind extends Operation = Operation> {
+export interface OperationTable<Kind extends OperationDefinition = OperationDefinition> {
   readonly [name: string]: Kind | OperationTable<Kind>;
 }
 
-export function isOperation<Kind extends Operation>(
+export function isOperationDefinition<Kind extends OperationDefinition>(
   entry: Kind | OperationTable<Kind>,
 ): entry is Kind {
   return typeof entry.needs === "function";
 }
 
 /** Lists a table's operations under their dotted names, such as "hash.get". */
-export function flattenOperations<Kind extends Operation>(
+export function flattenOperations<Kind extends OperationDefinition>(
   table: OperationTable<Kind>,
   prefix = "",
 ): [string, Kind][] {
   return Object.entries(table).flatMap(([name, entry]): [string, Kind][] => {
-    return isOperation(entry)
+    return isOperationDefinition(entry)
       ? [[prefix + name, entry]]
       : flattenOperations(entry, `${prefix}${name}.`);
   });
@@ -77,7 +77,11 @@ export type OperationRunner<Target> = (target: Target, args: OperationArguments)
  * Implements a table's interface, using `runOf` to supply each operation. The functions are created
  * lazily, because most of these objects live for only one call or transaction.
  */
-export function implementOperations<Api, Target, Kind extends Operation = Operation>(
+export function createApiFromOperations<
+  Api,
+  Target,
+  Kind extends OperationDefinition = OperationDefinition,
+>(
   table: OperationTable<Kind>,
   runOf: (name: string, operation: Kind) => OperationRunner<Target>,
   prefix = "",
@@ -91,9 +95,9 @@ export function implementOperations<Api, Target, Kind extends Operation = Operat
 
     static {
       for (const [name, entry] of Object.entries(table)) {
-        const memberOf = isOperation(entry)
+        const memberOf = isOperationDefinition(entry)
           ? functionOf(runOf(prefix + name, entry))
-          : implementOperations(entry, runOf, `${prefix}${name}.`);
+          : createApiFromOperations(entry, runOf, `${prefix}${name}.`);
         const get = function (this: Implemented): unknown {
           return memberOf(this.#target);
         };
@@ -112,12 +116,12 @@ function functionOf<Target>(run: OperationRunner<Target>): (target: Target) => u
 }
 
 /** Returns a function that calls the method with this dotted name on a given object. */
-export function methodInvoker(name: string): OperationRunner<object> {
+export function createMethodInvoker(name: string): OperationRunner<object> {
   const [first = "", ...rest] = name.split(".");
   if (rest.length === 0) {
     return (api, args) => Reflect.apply(Reflect.get(api, first) as () => unknown, api, args);
   }
-  const inner = methodInvoker(rest.join("."));
+  const inner = createMethodInvoker(rest.join("."));
   return (api, args) => inner(Reflect.get(api, first) as object, args);
 }
 
@@ -127,7 +131,7 @@ export function methodInvoker(name: string): OperationRunner<object> {
  */
 export function parseCommandRule(text: string): RequestedCommand {
   const [command = "", ...categories] = text.split(" ");
-  return { command, categories: redisCategoriesByCommand.get(command) ?? categories };
+  return { command, categories: redisAclCategoriesByCommand.get(command) ?? categories };
 }
 
 /** Builds the access request for running a command in a namespace, without any keys. */
@@ -138,7 +142,7 @@ export function namespaceAccessRequest(namespace: string, rule: RequestedCommand
 }
 
 /** Safely reads a field of an argument that has not been validated yet. */
-export function fieldOf(argument: unknown, name: string): unknown {
+export function readUnvalidatedField(argument: unknown, name: string): unknown {
   const isObject = typeof argument === "object" && argument !== null;
   return isObject ? Reflect.get(argument, name) : undefined;
 }

@@ -2,7 +2,7 @@
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 
-export interface NamedBucket {
+export interface PipelineBucketReference {
   /** The bucket's namespace, or undefined for the request's namespace. */
   readonly namespace: string | undefined;
   readonly bucket: string;
@@ -10,7 +10,7 @@ export interface NamedBucket {
 }
 
 /** Maps each stage that refers to a bucket to the field that holds the bucket's name. */
-const namingFields: ReadonlyMap<string, string> = new Map([
+const bucketFieldByStage: ReadonlyMap<string, string> = new Map([
   ["$lookup", "from"],
   ["$graphLookup", "from"],
   ["$unionWith", "coll"],
@@ -33,15 +33,15 @@ function stagesIn(value: BsonValue): readonly Stage[] {
   return Array.from(value).flatMap((stage) => [stage, ...stagesIn(stage[1])]);
 }
 
-export function bucketsInPipeline(pipeline: BsonValue): readonly NamedBucket[] {
+export function bucketsInPipeline(pipeline: BsonValue): readonly PipelineBucketReference[] {
   return stagesIn(pipeline).flatMap(([stage, argument]) => {
-    const field = namingFields.get(stage);
+    const field = bucketFieldByStage.get(stage);
     if (field === undefined) return [];
     // The argument is a name, or one of {coll, db}, {into: name} and {into: {coll, db}}.
     const named = isDocument(argument) ? argument.get(field) : argument;
-    const place = isDocument(named) ? named : argument;
+    const location = isDocument(named) ? named : argument;
     const bucket = isDocument(named) ? named.get("coll") : named;
-    const database = isDocument(place) ? place.get("db") : undefined;
+    const database = isDocument(location) ? location.get("db") : undefined;
     if (typeof bucket !== "string") return [];
     const namespace = typeof database === "string" ? database : undefined;
     return [{ namespace, bucket, isWritten: writingStages.has(stage) }];

@@ -4,13 +4,13 @@
  */
 
 /** All Redis ACL categories, including those whose commands are not implemented. */
-export const redisCategories: readonly string[] = (
+export const redisAclCategories: readonly string[] = (
   "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin " +
   "fast slow blocking dangerous connection transaction scripting"
 ).split(" ");
 
 /** Maps each set of categories to the commands that have exactly that set. */
-const names: Readonly<Record<string, string>> = {
+const commandsByCategories: Readonly<Record<string, string>> = {
   "admin connection dangerous slow": `
     client|list client|kill client|no-evict client|pause client|unpause client|unblock`,
   "admin dangerous fast": "role lastsave",
@@ -98,8 +98,8 @@ const names: Readonly<Record<string, string>> = {
 };
 
 /** Maps a lower-case `command` or `command|subcommand` to its categories, without the "@". */
-export const redisCategoriesByCommand: ReadonlyMap<string, readonly string[]> = new Map(
-  Object.entries(names).flatMap(([categories, text]) => {
+export const redisAclCategoriesByCommand: ReadonlyMap<string, readonly string[]> = new Map(
+  Object.entries(commandsByCategories).flatMap(([categories, text]) => {
     const list = categories.split(" ");
     return text
       .trim()

@@ -26,7 +26,7 @@ async function setUp() {
   return { ...fixture, caller, refusal };
 }
 
-test("SeriesAccess.authenticate ignores user names until credentials are required", async () => {
+test("SeriesAccessControl.authenticate ignores user names until credentials are required", async () => {
   const { access, users, caller } = await setUp();
   assert.ok(caller("rd:y") !== "nobody");
   const names = { isCommand: () => true, isCategory: () => true };
@@ -40,7 +40,7 @@ test("SeriesAccess.authenticate ignores user names until credentials are require
   assert.equal(users.denials.entries.length, 3);
 });
 
-test("SeriesAccess.authorizeQuery asks for the privilege a statement needs", async () => {
+test("SeriesAccessControl.authorizeQuery asks for the privilege a statement needs", async () => {
   const { access, caller, refusal } = await setUp();
   access.requireCredentials();
   const rd = caller("rd:x");
@@ -55,7 +55,7 @@ test("SeriesAccess.authorizeQuery asks for the privilege a statement needs", asy
   assert.equal(refusal(ad, "SHOW USERS; SELECT v FROM missing..m"), "");
 });
 
-test("SeriesAccess: grants, revocations and drops take effect immediately", async () => {
+test("SeriesAccessControl: grants, revocations and drops take effect immediately", async () => {
   const { access, ask, caller, refusal } = await setUp();
   access.requireCredentials();
   const rd = caller("rd:x");

@@ -19,28 +19,28 @@ import { measurementsOfLines } from "../../models/series/lines/line-measurements
 import type { Clock } from "../../ports/clock.ts";
 import type { QueryCaller } from "../series/results/query-caller.ts";
 import type { SeriesCredentials } from "../series/access/series-credentials.ts";
-import type { SeriesApiKeys } from "../series/access/series-keys.ts";
+import type { SeriesApiKeyStore } from "../series/access/series-keys.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
-import { keyPrincipal, userPrincipal } from "../series/access/series-principal.ts";
+import { principalForApiKey, principalForAccount } from "../series/access/series-principal.ts";
 import { measurementsReadBy, requiredPrivileges } from "../series/access/series-privileges.ts";
-import { mayConsume } from "./series-work-permissions.ts";
+import { mayConsumeTopic } from "./series-work-permissions.ts";
 import type { Account, UserStore } from "../auth/users.ts";
 
 /** An authenticated caller, or "nobody" if no user has been created yet. */
 export type SeriesCaller = SeriesPrincipal | "nobody";
 
-export interface SeriesAccessOptions {
+export interface SeriesAccessControlOptions {
   readonly users: UserStore;
-  readonly keys: Pick<SeriesApiKeys, "find" | "onDropped">;
+  readonly keys: Pick<SeriesApiKeyStore, "find" | "onDropped">;
   readonly catalog: { database(name: string): SeriesDatabase | undefined };
   readonly clock: Pick<Clock, "now">;
 }
 
-export class SeriesAccess {
-  readonly #options: SeriesAccessOptions;
+export class SeriesAccessControl {
+  readonly #options: SeriesAccessControlOptions;
   #isRequired = false;
 
-  constructor(options: SeriesAccessOptions) {
+  constructor(options: SeriesAccessControlOptions) {
     this.#options = options;
   }
 
@@ -65,7 +65,7 @@ export class SeriesAccess {
     const { state } = users.default.access;
     const isOpen = !this.#isRequired && state.isOn && state.noPassword;
     if (this.#isOpenToAll || (isOpen && credentials.kind === "none")) {
-      return userPrincipal(users.default);
+      return principalForAccount(users.default);
     }
     if (!isOpen && !users.some((account) => this.#isUser(account))) return "nobody";
     const refuse = (text: string): never => {
@@ -77,7 +77,7 @@ export class SeriesAccess {
         return refuse("unable to parse authentication credentials");
       case "key": {
         const key = keys.find(credentials.key);
-        return key === undefined ? refuse("authorization failed") : keyPrincipal(key);
+        return key === undefined ? refuse("authorization failed") : principalForApiKey(key);
       }
       case "login": {
         const account = users.logins.find(credentials.token) && users.find(credentials.name);
@@ -91,7 +91,7 @@ export class SeriesAccess {
         if (account === undefined || (this.#isRequired && isAnyone)) {
           return refuse("authorization failed");
         }
-        return userPrincipal(account);
+        return principalForAccount(account);
       }
     }
   }
@@ -109,8 +109,10 @@ export class SeriesAccess {
    * password.
    */
   principalOf(account: Account): SeriesPrincipal | undefined {
-    if (this.#isOpenToAll) return userPrincipal(this.#options.users.default);
-    return this.#isRequired && account.access.state.noPassword ? undefined : userPrincipal(account);
+    if (this.#isOpenToAll) return principalForAccount(this.#options.users.default);
+    return this.#isRequired && account.access.state.noPassword
+      ? undefined
+      : principalForAccount(account);
   }
 
   /**
@@ -118,7 +120,7 @@ export class SeriesAccess {
    * UNAUTHENTICATED.
    */
   connectionPrincipal(account: Account, client: string): SeriesPrincipal {
-    if (!this.#isRequired || !account.access.state.noPassword) return userPrincipal(account);
+    if (!this.#isRequired || !account.access.state.noPassword) return principalForAccount(account);
     this.#log({ reason: "auth", object: "series", user: account.name, client });
     const text = "Time series need a user with a password here: AUTH first";
     throw new CronosError("UNAUTHENTICATED", text);
@@ -165,7 +167,7 @@ export class SeriesAccess {
       throw new CronosError("PERMISSION_DENIED", `error authorizing query: ${text}`);
     }
     for (const statement of statements) {
-      const missing = this.#missing(caller, statement, database);
+      const missing = this.#missingPrivilege(caller, statement, database);
       if (missing === undefined) continue;
       this.#log({ reason: "command", object: statement.kind, user: caller.label, client });
       const text = `statement '${printStatement(statement)}', requires ${missing}`;
@@ -227,7 +229,7 @@ export class SeriesAccess {
   }
 
   /** Whether the caller may read a database. */
-  #reads(caller: SeriesCaller, name: string): boolean {
+  #mayRead(caller: SeriesCaller, name: string): boolean {
     const database = this.#options.catalog.database(name);
     return caller !== "nobody" && database !== undefined && caller.may("READ", database);
   }
@@ -237,25 +239,29 @@ export class SeriesAccess {
     const account = caller === "nobody" ? undefined : caller.account;
     return {
       id: caller === "nobody" ? caller : caller.id,
-      user: account === undefined || this.#isAnybody(account) ? undefined : account.name,
+      user: account === undefined || this.#isAnonymousAccount(account) ? undefined : account.name,
       label: caller === "nobody" ? caller : caller.label,
       client,
       get isAdmin() {
         return caller !== "nobody" && caller.isAdmin;
       },
       maySee: (database) => this.sees(caller, database),
-      mayRead: (database) => this.#reads(caller, database),
+      mayRead: (database) => this.#mayRead(caller, database),
     };
   }
 
   /** Returns true if authentication is off and every request runs as this account. */
-  #isAnybody(account: Account): boolean {
+  #isAnonymousAccount(account: Account): boolean {
     return account === this.#options.users.default && this.#isOpenToAll;
   }
 
   /** Describes the privilege that the caller lacks for the statement, if any. */
-  #missing(caller: SeriesPrincipal, statement: Statement, given: string): string | undefined {
-    if (caller.isAdmin) return this.#missingTopic(caller, statement);
+  #missingPrivilege(
+    caller: SeriesPrincipal,
+    statement: Statement,
+    given: string,
+  ): string | undefined {
+    if (caller.isAdmin) return this.#missingTopicAccess(caller, statement);
     for (const requirement of requiredPrivileges(statement)) {
       if (requirement === "admin") return "admin privilege";
       const name = requirement.database === "" ? given : requirement.database;
@@ -280,10 +286,10 @@ export class SeriesAccess {
    * Creating a binding requires access to its topic, because it exposes the events to the
    * database's readers.
    */
-  #missingTopic({ account }: SeriesPrincipal, statement: Statement): string | undefined {
+  #missingTopicAccess({ account }: SeriesPrincipal, statement: Statement): string | undefined {
     if (statement.kind !== "create binding" || account === undefined) return undefined;
     const { topic } = statement;
-    if (mayConsume(this.#options.users, account, topic)) return undefined;
+    if (mayConsumeTopic(this.#options.users, account, topic)) return undefined;
     return `the right to subscribe to topic ${topic}`;
   }
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesInput, SeriesScope } from "../series/statements/series-api.ts";
-import { withSeriesScopeArgumentChecks } from "./series-operations.ts";
+import { withTxSeriesArgumentChecks } from "./series-operations.ts";
 
 const written: SeriesInput[] = [];
-const scope: SeriesScope = withSeriesScopeArgumentChecks({
+const scope: SeriesScope = withTxSeriesArgumentChecks({
   write: (input) => void written.push(input),
 });
 const point = { measurement: "m", fields: { f: 1 } };

@@ -15,7 +15,11 @@ import type {
   SeriesWriteOptions,
 } from "../series/statements/series-api.ts";
 import type { Point } from "../series/results/point-lines.ts";
-import { withSynchronousResult, withArgumentChecks, defineCallSignature } from "./check-calls.ts";
+import {
+  markSignatureSynchronous,
+  createArgumentCheckWrapper,
+  defineCallSignature,
+} from "./check-calls.ts";
 import {
   anyValueShape,
   objectWithFields,
@@ -84,10 +88,10 @@ const run = defineCallSignature({
 });
 type NewKey = Parameters<SeriesKeysApi["create"]>[0];
 
-export const withSeriesArgumentChecks = withArgumentChecks<SeriesApi>("series()", {
+export const withSeriesArgumentChecks = createArgumentCheckWrapper<SeriesApi>("series()", {
   write,
   query: run,
-  rows: withSynchronousResult(run),
+  rows: markSignatureSynchronous(run),
   stream: defineCallSignature({
     text: textShape,
     options: optional(
@@ -108,13 +112,13 @@ export const withSeriesArgumentChecks = withArgumentChecks<SeriesApi>("series()"
   },
 });
 
-export const withSeriesWriteArgumentChecks = withArgumentChecks<Pick<SeriesApi, "write">>(
+export const withAsyncTxSeriesArgumentChecks = createArgumentCheckWrapper<Pick<SeriesApi, "write">>(
   "tx.series()",
   {
     write,
   },
 );
-export const withSeriesScopeArgumentChecks = withArgumentChecks<SeriesScope>(
+export const withTxSeriesArgumentChecks = createArgumentCheckWrapper<SeriesScope>(
   "tx.series()",
   { write },
   "values",

@@ -6,11 +6,11 @@ import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import { fromBinaryString } from "../auth/binary.ts";
 import type {
-  SeriesTaskRequirements,
+  SeriesTaskRequiredAccess,
   SeriesTaskPermissions,
 } from "../series/results/task-owners.ts";
 import { consumerAccessRequests } from "./guarded-events.ts";
-import { userPrincipal } from "../series/access/series-principal.ts";
+import { principalForAccount } from "../series/access/series-principal.ts";
 import type { Account, UserStore } from "../auth/users.ts";
 
 export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
@@ -22,12 +22,12 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
     this.#catalog = catalog;
   }
 
-  refusal(user: string, { privileges, topic }: SeriesTaskRequirements): string | undefined {
+  refusal(user: string, { privileges, topic }: SeriesTaskRequiredAccess): string | undefined {
     const account = this.#users.find(user);
     const shown = fromBinaryString(user);
     if (account === undefined) return `there is no user ${shown}`;
     if (!account.access.state.isOn) return `user ${shown} is off`;
-    const principal = userPrincipal(account);
+    const principal = principalForAccount(account);
     for (const needed of privileges) {
       if (needed === "admin" && !principal.isAdmin) return `${shown} is no administrator`;
       if (needed === "admin") continue;
@@ -36,7 +36,7 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
       if (database === undefined || principal.may(needed.privilege, database)) continue;
       return `${shown} has no ${needed.privilege} on ${needed.database}`;
     }
-    if (topic === undefined || mayConsume(this.#users, account, topic)) return undefined;
+    if (topic === undefined || mayConsumeTopic(this.#users, account, topic)) return undefined;
     return `${shown} may not subscribe to topic ${topic}`;
   }
 
@@ -49,7 +49,7 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
  * Returns true if the user may consume the topic. Every user also has the permissions of anonymous
  * clients.
  */
-export function mayConsume(
+export function mayConsumeTopic(
   users: Pick<UserStore, "default">,
   account: Account,
   topic: string,

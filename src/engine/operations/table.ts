@@ -4,11 +4,11 @@ import { documentOperations } from "./document-operations.ts";
 import { eventOperations } from "./event-operations.ts";
 import { keyOperations, orderedMapOperations, namespaceOperations } from "./key-operations.ts";
 import { flattenOperations } from "./operation.ts";
-import type { Operation } from "./operation.ts";
+import type { OperationDefinition } from "./operation.ts";
 
 /** All operations, keyed by names such as "keys.hash.get" and "events.pauseGroup". */
-export const operationsByName: ReadonlyMap<string, Operation> = new Map(
-  flattenOperations<Operation>({
+export const operationsByName: ReadonlyMap<string, OperationDefinition> = new Map(
+  flattenOperations<OperationDefinition>({
     keys: keyOperations,
     zmap: orderedMapOperations,
     namespaces: namespaceOperations,
@@ -18,6 +18,6 @@ export const operationsByName: ReadonlyMap<string, Operation> = new Map(
 );
 
 /** The ACL description of each operation, keyed by its lower-case command name. */
-export const rulesByCommand: ReadonlyMap<string, RequestedCommand> = new Map(
+export const aclRulesByCommand: ReadonlyMap<string, RequestedCommand> = new Map(
   Array.from(operationsByName.values(), ({ rule }) => [rule.command, rule]),
 );

@@ -5,18 +5,18 @@
 import { globPrefix } from "../../base/glob.ts";
 import { adminAccessRequest } from "../auth/admin-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import type { SeriesAccess } from "./series-access.ts";
+import type { SeriesAccessControl } from "./series-access.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import type { Account } from "../auth/users.ts";
 import type { LimitSubjectName } from "../limits/limit-names.ts";
 import type { LimitReport, LimitEnforcer } from "../limits/limits.ts";
 
-export function visibleLimits(
+export function limitsVisibleToPrincipal(
   sender: SeriesPrincipal,
   {
     limits,
     access,
-  }: { readonly limits: LimitEnforcer; readonly access: Pick<SeriesAccess, "sees"> },
+  }: { readonly limits: LimitEnforcer; readonly access: Pick<SeriesAccessControl, "sees"> },
 ): readonly LimitReport[] {
   const { account, key } = sender;
   if (
@@ -31,12 +31,12 @@ export function visibleLimits(
     if (account === undefined) return false;
     return kind === "users"
       ? account.name === toBinaryString(name)
-      : worksIn(account, toBinaryString(name));
+      : mayUseNamespaceTree(account, toBinaryString(name));
   });
 }
 
 /** Returns true if the account may use the namespace or one of its descendants. */
-function worksIn({ access }: Account, namespace: string): boolean {
+function mayUseNamespaceTree({ access }: Account, namespace: string): boolean {
   const isBelow = (rule: string): boolean => globPrefix(rule).startsWith(`${namespace}.`);
   return access.mayUseNamespace(namespace) || access.state.namespaces.some(isBelow);
 }

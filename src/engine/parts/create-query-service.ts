@@ -1,15 +1,15 @@
 /** Connects the InfluxQL query service to the other services of an open database. */
 import { executeSelect } from "../../influxql/execute-select.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { SeriesApiKeys } from "../series/access/series-keys.ts";
-import type { SeriesUsers } from "../series/access/series-users.ts";
+import type { SeriesApiKeyStore } from "../series/access/series-keys.ts";
+import type { SeriesUserManager } from "../series/access/series-users.ts";
 import type { UserStore } from "../auth/users.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 import type { LimitEnforcer } from "../limits/limits.ts";
-import type { QueryMemory } from "../series/results/query-memory.ts";
+import type { QueryMemoryBudget } from "../series/results/query-memory.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import { serverDiagnostics, seriesStatistics } from "../series/show/server-statistics.ts";
-import type { SeriesTasks } from "../series/standing/series-tasks.ts";
+import type { SeriesTaskManager } from "../series/standing/series-tasks.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { DdlStatementKind } from "../series/statements/define.ts";
 import { QueryService } from "../series/statements/query-service.ts";
@@ -31,14 +31,14 @@ interface Services {
   readonly limits: LimitEnforcer;
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
-  readonly seriesUsers: SeriesUsers;
-  readonly seriesKeys: SeriesApiKeys;
-  readonly seriesWork: SeriesTasks;
+  readonly seriesUsers: SeriesUserManager;
+  readonly seriesKeys: SeriesApiKeyStore;
+  readonly seriesWork: SeriesTaskManager;
 }
 
 interface QueryDependencies extends EngineDependencies {
   readonly shard: Shard;
-  readonly memory: QueryMemory;
+  readonly memory: QueryMemoryBudget;
   /** Called when retention policies may have changed. */
   readonly onPolicies: () => void;
 }

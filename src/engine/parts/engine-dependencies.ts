@@ -9,7 +9,7 @@ import type { LeaderShardOptions } from "../../shard/shard-options.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { SpillFileManager } from "../common/spill-files.ts";
-import type { SendPoints } from "../series/standing/subscription-sender.ts";
+import type { PointSender } from "../series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../common/settings.ts";
 
 /**
@@ -32,7 +32,7 @@ export interface EngineDependencies {
   /** Temporary files for sorts and groups that exceed memory. Without them, such queries fail. */
   readonly spillFiles?: SpillFileManager | undefined;
   /** Sends the points of time-series subscriptions. Without it, subscriptions send nothing. */
-  readonly sendPoints?: SendPoints | undefined;
+  readonly sendPoints?: PointSender | undefined;
   /**
    * The leadership state of a cluster node. If it is set, closing the engine leaves the base tree
    * open.

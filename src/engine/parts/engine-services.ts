@@ -10,11 +10,14 @@ import { DocumentService } from "../documents/documents.ts";
 import type { NamespaceEventsApi } from "../events/events-service.ts";
 import type { NamespaceKeysOptions } from "../library/namespace-keys.ts";
 import { createSyncTransactionApi } from "../library/transaction-scope.ts";
-import { bindingAccessRequests, backgroundWorkDenial } from "../operations/binding-permissions.ts";
-import { isWritingCall } from "../operations/document-operations.ts";
-import { SeriesAccess } from "../operations/series-access.ts";
-import { SeriesApiKeys } from "../series/access/series-keys.ts";
-import { SeriesUsers } from "../series/access/series-users.ts";
+import {
+  bindingAccessRequests,
+  backgroundWorkDenialReason,
+} from "../operations/binding-permissions.ts";
+import { isDocumentWriteCall } from "../operations/document-operations.ts";
+import { SeriesAccessControl } from "../operations/series-access.ts";
+import { SeriesApiKeyStore } from "../series/access/series-keys.ts";
+import { SeriesUserManager } from "../series/access/series-users.ts";
 import { UserStore } from "../auth/users.ts";
 import { SeriesTaskAuthorizer } from "../operations/series-work-permissions.ts";
 import { AdminService } from "../admin/admin-service.ts";
@@ -28,13 +31,13 @@ import { KeyspaceEventPublisher } from "../keys/keyspace-events.ts";
 import { NamespacesService } from "../keys/namespaces-service.ts";
 import { PubSub } from "../keys/pubsub.ts";
 import { WarningThrottle } from "../common/throttled-warnings.ts";
-import { LuaScripts } from "../scripts/scripts.ts";
+import { LuaScriptService } from "../scripts/scripts.ts";
 import { Session } from "../sessions/session.ts";
-import { QueryMemory } from "../series/results/query-memory.ts";
+import { QueryMemoryBudget } from "../series/results/query-memory.ts";
 import type { QueryService } from "../series/statements/query-service.ts";
 import { RetentionEnforcer } from "../series/statements/retention-enforcer.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
-import { SeriesTasks } from "../series/standing/series-tasks.ts";
+import { SeriesTaskManager } from "../series/standing/series-tasks.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import { SeriesWriteService } from "../series/results/write-service.ts";
 import { queryLimits, seriesCardinalityLimits, topicDefaults } from "../common/settings.ts";
@@ -46,16 +49,16 @@ import { LimitEnforcer } from "../limits/limits.ts";
 import { closeEngineDependencies } from "./open-parts.ts";
 import { blockDocumentWritesForRecovery } from "../layout/protect-prepared.ts";
 import type { MonitorServiceDependencies } from "../monitor/monitors.ts";
-import { Webhooks } from "../webhooks/webhooks.ts";
-import type { WebhooksDependencies } from "../webhooks/webhooks.ts";
+import { WebhookManager } from "../webhooks/webhooks.ts";
+import type { WebhookManagerDependencies } from "../webhooks/webhooks.ts";
 import { createQueryService } from "./create-query-service.ts";
 import { createSeriesModels } from "./create-series-models.ts";
-import type { OtherShards } from "./other-shards.ts";
+import type { CrossShardServices } from "./other-shards.ts";
 import type { StartedShard } from "./start-shard.ts";
 
 /** The Engine members that background work uses. They must not be called during construction. */
-interface ServicesHost {
-  readonly shards: OtherShards | undefined;
+interface EngineMembers {
+  readonly shards: CrossShardServices | undefined;
   series(database: string): SeriesApi;
   eventsOf(namespace: string): NamespaceEventsApi;
 }
@@ -63,21 +66,21 @@ interface ServicesHost {
 export class EngineServices {
   readonly admin: AdminService;
   readonly users: UserStore;
-  readonly scripts: LuaScripts;
+  readonly scripts: LuaScriptService;
   readonly pubsub = new PubSub();
   readonly keyspaceEvents = new KeyspaceEventPublisher(this.pubsub);
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
-  readonly seriesUsers: SeriesUsers;
-  readonly seriesKeys: SeriesApiKeys;
-  readonly seriesAccess: SeriesAccess;
+  readonly seriesUsers: SeriesUserManager;
+  readonly seriesKeys: SeriesApiKeyStore;
+  readonly seriesAccess: SeriesAccessControl;
   readonly queries: QueryService;
-  readonly seriesWork: SeriesTasks;
+  readonly seriesWork: SeriesTaskManager;
   readonly documents: DocumentService;
   readonly buckets: BucketApiFactory;
   readonly documentBindings: TopicToBucketBindingManager;
   readonly monitors: MonitorService;
-  readonly webhooks: Webhooks;
+  readonly webhooks: WebhookManager;
   readonly limits: LimitEnforcer;
   #retention: RetentionEnforcer | undefined;
   readonly namespaces: NamespacesService;
@@ -94,16 +97,16 @@ export class EngineServices {
   readonly keysShard: Shard;
   readonly #model: EventsModel;
   readonly #warnings: WarningThrottle;
-  readonly queryMemory: QueryMemory;
+  readonly queryMemory: QueryMemoryBudget;
 
-  constructor(parts: EngineDependencies, running: StartedShard, host: ServicesHost) {
+  constructor(parts: EngineDependencies, running: StartedShard, host: EngineMembers) {
     this.#parts = parts;
     this.#warnings = new WarningThrottle(parts);
     this.#shard = running.shard;
     this.keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
     this.namespaces = this.#openNamespaces();
-    this.queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
+    this.queryMemory = new QueryMemoryBudget(parts.settings.queryMemoryBytes);
     this.documents = new DocumentService({
       ...parts,
       memory: this.queryMemory,
@@ -112,7 +115,7 @@ export class EngineServices {
     });
     this.zmapWatches = new ZMapWatchRegistry(this.keysShard);
     this.users = new UserStore(this.keysShard, parts.random, parts.queryClock ?? parts.clock);
-    this.scripts = new LuaScripts(this.keysShard, parts);
+    this.scripts = new LuaScriptService(this.keysShard, parts);
     this.#keys = new SharedKeyspaceServices({
       ...parts,
       shard: this.keysShard,
@@ -139,7 +142,7 @@ export class EngineServices {
       documents: this.documents,
       openSession: () => this.openSession(),
       checkOutside: () => this.transactor.checkOutside(),
-      writes: isWritingCall,
+      writes: isDocumentWriteCall,
     });
     const { clock } = parts;
     this.seriesModels = createSeriesModels(running.shard, parts);
@@ -147,15 +150,15 @@ export class EngineServices {
     const max = seriesCardinalityLimits(parts.settings);
     this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
     const { catalog: series } = this.seriesModels;
-    this.seriesUsers = new SeriesUsers(this.users, series);
-    this.seriesKeys = new SeriesApiKeys({
+    this.seriesUsers = new SeriesUserManager(this.users, series);
+    this.seriesKeys = new SeriesApiKeyStore({
       ...parts,
       shard: this.#shard,
       models: this.seriesModels,
     });
     const { users, seriesKeys: keys } = this;
-    this.seriesAccess = new SeriesAccess({ users, keys, catalog: series, clock });
-    this.seriesWork = this.#openSeriesWork(running, this.queryMemory);
+    this.seriesAccess = new SeriesAccessControl({ users, keys, catalog: series, clock });
+    this.seriesWork = this.#openSeriesTasks(running, this.queryMemory);
     const { shard } = running;
     const onPolicies = (): void => this.#retention?.changed();
     this.queries = createQueryService(this, {
@@ -165,8 +168,8 @@ export class EngineServices {
       onPolicies,
     });
     this.documentBindings = this.#openBindings(running);
-    this.monitors = new MonitorService(this.#eventParts(running, host));
-    this.webhooks = new Webhooks(this.#eventParts(running, host));
+    this.monitors = new MonitorService(this.#eventDependencies(running, host));
+    this.webhooks = new WebhookManager(this.#eventDependencies(running, host));
     this.limits = this.#openLimits();
     this.admin = new AdminService({ ...parts, shard: this.keysShard, flush: () => shard.flush() });
   }
@@ -175,12 +178,12 @@ export class EngineServices {
   start(): void {
     const { clock, warn } = this.#parts;
     const shard = this.#shard;
-    if (!(shard instanceof FollowerShard)) this.#startWork();
+    if (!(shard instanceof FollowerShard)) this.#startBackgroundWork();
     this.#retention = new RetentionEnforcer({ shard, clock, models: this.seriesModels, warn });
   }
 
   /** Starts the background work, which runs only on the leader. */
-  #startWork(): void {
+  #startBackgroundWork(): void {
     // Limits start first, so that quotas apply to work that became due while the database was
     // closed.
     if (this.#parts.ignoresQuotas !== true) this.limits.start();
@@ -191,10 +194,10 @@ export class EngineServices {
     this.monitors.start();
   }
 
-  #eventParts(
+  #eventDependencies(
     running: StartedShard,
-    host: ServicesHost,
-  ): MonitorServiceDependencies & WebhooksDependencies {
+    host: EngineMembers,
+  ): MonitorServiceDependencies & WebhookManagerDependencies {
     return {
       ...this.#parts,
       ...running,
@@ -237,9 +240,12 @@ export class EngineServices {
     return new NamespacesService(this.keysShard, purge, () => tracking.allChanged());
   }
 
-  #openSeriesWork({ shard, model }: StartedShard, queryMemory: QueryMemory): SeriesTasks {
+  #openSeriesTasks(
+    { shard, model }: StartedShard,
+    queryMemory: QueryMemoryBudget,
+  ): SeriesTaskManager {
     const { seriesModels: models, users } = this;
-    return new SeriesTasks({
+    return new SeriesTaskManager({
       ...this.#parts,
       queryMemory,
       shard,
@@ -257,8 +263,8 @@ export class EngineServices {
       ...this.#parts,
       ...running,
       users: this.users,
-      refusal: (user, places) =>
-        backgroundWorkDenial(this.users, user, bindingAccessRequests(places)),
+      refusal: (user, resources) =>
+        backgroundWorkDenialReason(this.users, user, bindingAccessRequests(resources)),
       documents: this.documents,
       openSession: () => this.openSession(),
       namespaceName: (id) => this.namespaces.pathOf(id),

@@ -9,13 +9,13 @@ import type { CrossShardSession } from "../library/library-session.ts";
 import type { Session } from "../sessions/session.ts";
 import type { ShardLocator } from "./shard-locations.ts";
 
-export interface OtherShards {
+export interface CrossShardServices {
   readonly allKeys: CrossShardKeysApi;
   /**
    * Finds the shards that own data, for clients that route directly. It is absent on a follower.
    */
   readonly locator?: ShardLocator;
-  readonly topics: ShardedTopics;
+  readonly topics: CrossShardTopicsApi;
   /** Returns a namespace's keys API, which routes each call to the shards that own its keys. */
   keysOf(namespace: string): KeysApi;
   zmapOf(namespace: string): ZMapApi;
@@ -24,7 +24,7 @@ export interface OtherShards {
   close(): void;
 }
 
-export interface ShardedTopics {
+export interface CrossShardTopicsApi {
   /** The events API that routes each call to the shards that own its topic. */
   readonly events: NamespaceEventsApi;
   counts(): Promise<EventCounts>;

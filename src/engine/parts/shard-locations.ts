@@ -7,7 +7,7 @@ export const shardLookupTargetKinds = ["topic", "bucket", "map"] as const;
 /** The maximum number of items in one locate request. */
 export const SHARD_LOOKUP_TARGETS_MAX = 1_000;
 /** The owner reported for data that does not exist or spans several shards. */
-export const NO_OWNER = -1;
+export const NO_OWNING_SHARD = -1;
 
 /** Identifies a topic, bucket or ordered map to locate. The name is unused for an ordered map. */
 export type ShardLookupTarget = readonly [
@@ -16,7 +16,7 @@ export type ShardLookupTarget = readonly [
   name: string,
 ];
 
-export interface ShardProcess {
+export interface ShardProcessEndpoint {
   /** A random id, so that a client cannot mistake another process or database for this one. */
   readonly token: string;
   /** The gRPC address of the process's node. It is set only in a cluster. */
@@ -24,7 +24,7 @@ export interface ShardProcess {
 }
 
 /** The distribution of a divided bucket over shards. See models/documents/placement.ts. */
-export interface BucketLayout {
+export interface DividedBucketLayout {
   readonly shards: readonly number[];
   /** The fields of the shard key. */
   readonly paths: readonly string[];
@@ -32,16 +32,16 @@ export interface BucketLayout {
 
 export interface ShardLocations {
   /** The process of each shard, indexed by shard number. */
-  readonly processes: readonly (ShardProcess | undefined)[];
+  readonly processes: readonly (ShardProcessEndpoint | undefined)[];
   readonly slots: readonly SlotRange[];
   /** The owning shard of each requested item, in request order. */
   readonly owners: readonly number[];
   /** The layout of each requested item that is a divided bucket, in request order. */
-  readonly layouts?: readonly (BucketLayout | undefined)[];
+  readonly layouts?: readonly (DividedBucketLayout | undefined)[];
 }
 
 export interface ShardLocator {
-  /** This process's random id; see ShardProcess.token. */
+  /** This process's random id; see ShardProcessEndpoint.token. */
   readonly token: string;
   /** Throws if this process's copy of the users may be stale. */
   checkCurrent(): void;

@@ -2,7 +2,7 @@
 import type { Shard } from "../../shard/shard.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 
-export async function shardStatistics(shard: Shard, parts: EngineDependencies) {
+export async function collectShardStatistics(shard: Shard, parts: EngineDependencies) {
   const log = await parts.log.stats();
   const store = parts.base.stats();
   const { memtableBytes, transactions, ...ages } = shard.stats;

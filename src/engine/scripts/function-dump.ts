@@ -5,7 +5,7 @@ import { RdbInput } from "../../models/keys/rdb/rdb-input.ts";
 import type { RdbReader } from "../../models/keys/rdb/rdb-input.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
 import { readPartsFromBuffer } from "../../models/keys/rdb/read-value.ts";
-import { checkLibraryLimit, libraryLimits } from "./function-rows.ts";
+import { checkLibraryLimit, totalLuaLibraryLimits } from "./function-rows.ts";
 import { invalidScriptError } from "./script.ts";
 
 const LIBRARY = 0xf5;
@@ -25,7 +25,7 @@ export function librarySourcesInDump(payload: Buffer): string[] {
 }
 
 function* readSources(): RdbReader<void, Buffer> {
-  const input = new RdbInput(libraryLimits.bytes);
+  const input = new RdbInput(totalLuaLibraryLimits.bytes);
   for (let count = 1; ; count++) {
     const opcode = (yield 1).readUInt8();
     if (opcode === END) return;

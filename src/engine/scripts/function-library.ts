@@ -21,29 +21,29 @@ import {
   redisLuaMembers,
   currentRedisLuaState,
 } from "./redis-library.ts";
-import { errorTextOf, invalidScriptError, knownScriptFlags } from "./script.ts";
+import { luaErrorMessage, invalidScriptError, knownScriptFlags } from "./script.ts";
 
 /** Names are limited in length because they are part of row keys. */
-export const NAME_BYTES_MAX = 256;
+export const FUNCTION_NAME_BYTES_MAX = 256;
 const REGISTRATION_BYTES = 500;
 const registerName = "redis.register_function";
 const namedArguments: readonly Value[] = ["function_name", "callback", "description", "flags"];
 
 /** A function's metadata. All strings are binary. */
-export interface FunctionInfo {
+export interface LuaFunctionInfo {
   readonly name: string;
   readonly description?: string | undefined;
   readonly flags: readonly string[];
 }
 
-export interface FunctionLibrary {
+export interface LuaFunctionLibrary {
   readonly name: string;
   readonly source: string;
-  readonly functions: readonly FunctionInfo[];
+  readonly functions: readonly LuaFunctionInfo[];
 }
 
 interface Registration {
-  readonly info: FunctionInfo;
+  readonly info: LuaFunctionInfo;
   readonly callback: Value;
 }
 
@@ -63,12 +63,12 @@ const callingGlobals = createGlobals({
 /**
  * Validates a library and finds its functions, or throws INVALID_ARGUMENT. Call it inside runLua().
  */
-export function parseLibrary(source: string): FunctionLibrary {
+export function parseLibrary(source: string): LuaFunctionLibrary {
   const name = libraryName(source);
   const topLevel = compileLibrary(source, loadingGlobals);
   const found = protectedCall(() => registeredBy(topLevel));
   if (found instanceof LuaError) {
-    throw invalidScriptError(`Error registering functions: ${errorTextOf(found)}`);
+    throw invalidScriptError(`Error registering functions: ${luaErrorMessage(found)}`);
   }
   if (found.size === 0) throw invalidScriptError("No functions registered");
   return { name, source, functions: Array.from(found.values(), ({ info }) => info) };
@@ -83,7 +83,7 @@ export function compileLibrary(source: string, globals = callingGlobals): Closur
 }
 
 /** Returns a native function that instantiates the library afresh and calls the named function. */
-export function functionEntryPoint(topLevel: Closure, name: string): NativeFunction {
+export function createFunctionEntryPoint(topLevel: Closure, name: string): NativeFunction {
   return (args) => {
     const redis = currentRedisLuaState();
     const { warn } = redis;
@@ -111,16 +111,16 @@ function libraryName(source: string): string {
   if (names.length > 1) {
     throw invalidScriptError("Invalid metadata value, name argument was given multiple times");
   }
-  const fault = faultOfName(name);
+  const fault = findNameError(name);
   if (fault !== undefined) throw invalidScriptError(fault);
   if (engine.toLowerCase() !== "lua") throw invalidScriptError(`Engine '${engine}' not found`);
   return name;
 }
 
 /** Returns the error text for an invalid name. As in Redis, it says "Library" for functions too. */
-function faultOfName(name: string): string | undefined {
-  if (name.length > NAME_BYTES_MAX) {
-    return `Name has ${name.length} bytes: expected at most ${NAME_BYTES_MAX}`;
+function findNameError(name: string): string | undefined {
+  if (name.length > FUNCTION_NAME_BYTES_MAX) {
+    return `Name has ${name.length} bytes: expected at most ${FUNCTION_NAME_BYTES_MAX}`;
   }
   if (/^\w+$/.test(name)) return undefined;
   const allowed = "letters, numbers, or underscores(_)";
@@ -142,7 +142,7 @@ function register(args: Arguments): CallResults {
     throwRedisError(`wrong number of arguments to ${registerName}`);
   chargeAllocation(REGISTRATION_BYTES);
   const registration = args.length === 1 ? fromNamed(args) : fromPositional(args);
-  const fault = faultOfName(registration.info.name);
+  const fault = findNameError(registration.info.name);
   if (fault !== undefined) throwRedisError(fault);
   const name = registration.info.name.toLowerCase();
   if (open.has(name)) throwRedisError("Function already exists in the library");
@@ -191,7 +191,9 @@ function flagsIn(list: Value): readonly string[] {
     );
   }
   chargeSteps(list.items.length * knownScriptFlags.length);
-  const given = list.items.map((item) => toText(item)?.slice(0, NAME_BYTES_MAX).toLowerCase());
+  const given = list.items.map((item) =>
+    toText(item)?.slice(0, FUNCTION_NAME_BYTES_MAX).toLowerCase(),
+  );
   if (!given.every((flag = "") => knownScriptFlags.includes(flag)))
     throwRedisError("unknown flag given");
   return knownScriptFlags.filter((flag) => given.includes(flag));

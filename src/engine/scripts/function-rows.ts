@@ -13,14 +13,18 @@ import type { Key } from "../../base/key.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/compiler/parse.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { NAME_BYTES_MAX } from "./function-library.ts";
-import type { FunctionInfo, FunctionLibrary } from "./function-library.ts";
+import { FUNCTION_NAME_BYTES_MAX } from "./function-library.ts";
+import type { LuaFunctionInfo, LuaFunctionLibrary } from "./function-library.ts";
 import { sha1Hex } from "./redis-library.ts";
 import { loadedScriptsPrefix } from "./script-rows.ts";
 import { invalidScriptError } from "./script.ts";
 
 /** The limits for all libraries combined. */
-export const libraryLimits = { libraries: 1_000, functions: 10_000, bytes: SOURCE_BYTES_MAX };
+export const totalLuaLibraryLimits = {
+  libraries: 1_000,
+  functions: 10_000,
+  bytes: SOURCE_BYTES_MAX,
+};
 
 const prefix: Key = `${loadedScriptsPrefix}f`;
 const libraryPrefix = `${prefix}l`;
@@ -31,10 +35,10 @@ export interface LibraryRow {
   readonly name: string;
   /** The combined size of the source and the function descriptions. */
   readonly bytes: number;
-  readonly functions: readonly FunctionInfo[];
+  readonly functions: readonly LuaFunctionInfo[];
 }
 
-export interface FunctionRow extends Pick<FunctionInfo, "name" | "flags"> {
+export interface FunctionRow extends Pick<LuaFunctionInfo, "name" | "flags"> {
   readonly library: string;
   /** The SHA-1 of the library's source. */
   readonly sha: string;
@@ -44,7 +48,7 @@ export interface FunctionRow extends Pick<FunctionInfo, "name" | "flags"> {
  * APPEND keeps all stored libraries, REPLACE overwrites those of the same name, and FLUSH deletes
  * all.
  */
-export type LoadPolicy = "APPEND" | "REPLACE" | "FLUSH";
+export type LibraryLoadPolicy = "APPEND" | "REPLACE" | "FLUSH";
 
 export function findFunction(view: ReadView, name: string): FunctionRow | undefined {
   return rowNamed(view, functionPrefix, name.toLowerCase()) as FunctionRow | undefined;
@@ -55,7 +59,7 @@ export function listLibraries(view: ReadView): LibraryRow[] {
   return Array.from(rows, ([, value]) => JSON.parse(keyFromBytes(value)) as LibraryRow);
 }
 
-export function librarySource(view: ReadView, name: string): string {
+export function readLibrarySource(view: ReadView, name: string): string {
   return keyFromBytes(must(view.get(sourcePrefix + name)));
 }
 
@@ -65,10 +69,10 @@ export function librarySource(view: ReadView, name: string): string {
  */
 export function storeLibraries(
   tx: Transaction,
-  libraries: readonly FunctionLibrary[],
-  policy: LoadPolicy,
+  libraries: readonly LuaFunctionLibrary[],
+  policy: LibraryLoadPolicy,
 ): void {
-  if (policy === "FLUSH") flushLibraries(tx);
+  if (policy === "FLUSH") deleteAllLibraries(tx);
   if (policy === "REPLACE") for (const { name } of libraries) deleteLibrary(tx, name);
   const all = [...listLibraries(tx), ...libraries.map(rowOf)];
   checkLibraryLimit("libraries", all.length);
@@ -93,17 +97,17 @@ export function deleteLibrary(tx: Transaction, name: string): boolean {
   return true;
 }
 
-export function flushLibraries(tx: Transaction): void {
+export function deleteAllLibraries(tx: Transaction): void {
   for (const { name } of listLibraries(tx)) deleteLibrary(tx, name);
 }
 
-export function checkLibraryLimit(unit: keyof typeof libraryLimits, total: number): void {
-  if (total <= libraryLimits[unit]) return;
-  const expected = `expected at most ${libraryLimits[unit]} in the database`;
+export function checkLibraryLimit(unit: keyof typeof totalLuaLibraryLimits, total: number): void {
+  if (total <= totalLuaLibraryLimits[unit]) return;
+  const expected = `expected at most ${totalLuaLibraryLimits[unit]} in the database`;
   throw new CronosError("TOO_LARGE", `Cannot store ${total} ${unit} of Lua code: ${expected}`);
 }
 
-function addLibrary(tx: Transaction, added: FunctionLibrary): void {
+function addLibrary(tx: Transaction, added: LuaFunctionLibrary): void {
   const { name: library, source, functions } = added;
   if (tx.get(libraryPrefix + library))
     throw invalidScriptError(`Library '${library}' already exists`);
@@ -117,12 +121,12 @@ function addLibrary(tx: Transaction, added: FunctionLibrary): void {
   tx.put(sourcePrefix + library, keyToBytes(source));
 }
 
-function rowOf({ name, source, functions }: FunctionLibrary): LibraryRow {
+function rowOf({ name, source, functions }: LuaFunctionLibrary): LibraryRow {
   const described = functions.reduce((sum, { description = "" }) => sum + description.length, 0);
   return { name, bytes: source.length + described, functions };
 }
 
 function rowNamed(view: ReadView, kind: Key, name: string): unknown {
-  const value = name.length > NAME_BYTES_MAX ? undefined : view.get(kind + name);
+  const value = name.length > FUNCTION_NAME_BYTES_MAX ? undefined : view.get(kind + name);
   return value && JSON.parse(keyFromBytes(value));
 }

@@ -1,4 +1,7 @@
-/** Implements the Lua table `redis`, which sends commands to the running script's ScriptHost. */
+/**
+ * Implements the Lua table `redis`, which sends commands to the running script's
+ * ScriptCommandExecutor.
+ */
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import type { Arguments } from "../../lua/library/arguments.ts";
@@ -22,10 +25,10 @@ const LOGGED_BYTES_MAX = 1_000;
  * The Lua table field that flags an error reply as already counted in the error statistics, so that
  * it is not counted again if the script returns it.
  */
-export const errorCountedField = "ignore_error_stats_update";
+export const skipErrorStatsFieldName = "ignore_error_stats_update";
 
 /** Runs a script's commands, whose words are binary strings. Throwing rolls back the script. */
-export interface ScriptHost {
+export interface ScriptCommandExecutor {
   /** Runs a command and converts its reply for the RESP version. An error becomes {err = text}. */
   call(words: readonly string[], version: 2 | 3): Value;
   /** Whether the user may run the command; undefined if there is no such command. */
@@ -33,7 +36,7 @@ export interface ScriptHost {
 }
 
 interface RedisState {
-  host: ScriptHost | undefined;
+  host: ScriptCommandExecutor | undefined;
   warn: ((message: string) => void) | undefined;
   version: 2 | 3;
 }

@@ -32,11 +32,11 @@ function textAt(view: ReadView, key: Key): string | undefined {
   return value && keyFromBytes(value);
 }
 
-export function scriptGeneration(view: ReadView): number {
+export function readScriptCacheGeneration(view: ReadView): number {
   return Number(textAt(view, generationKey) ?? 0);
 }
 
-class ScriptQueue {
+class BoundedScriptStore {
   readonly #prefix: Key;
   readonly #max: Pick<QueueHead, "count" | "bytes">;
 
@@ -53,7 +53,12 @@ class ScriptQueue {
     if (this.source(tx, sha) !== undefined) return;
     const known = this.#head(tx);
     if (known === undefined) this.clear(tx);
-    const head = known ?? { generation: scriptGeneration(tx), first: 0, count: 0, bytes: 0 };
+    const head = known ?? {
+      generation: readScriptCacheGeneration(tx),
+      first: 0,
+      count: 0,
+      bytes: 0,
+    };
     tx.put(this.#sourceKey(sha), keyToBytes(source));
     tx.put(this.#numberKey(head.first + head.count++), keyToBytes(sha));
     head.bytes += source.length;
@@ -74,7 +79,7 @@ class ScriptQueue {
 
   #head(view: ReadView): QueueHead | undefined {
     const head = JSON.parse(textAt(view, `${this.#prefix}h`) ?? "null") as QueueHead | null;
-    return head?.generation === scriptGeneration(view) ? head : undefined;
+    return head?.generation === readScriptCacheGeneration(view) ? head : undefined;
   }
 
   #sourceKey(sha: string): Key {
@@ -86,16 +91,19 @@ class ScriptQueue {
   }
 }
 
-export const loadedScripts = new ScriptQueue(loadedScriptsPrefix, { count: 1e4, bytes: 16 * MiB });
-export const evaluatedScripts = new ScriptQueue("Pe", { count: 500, bytes: 8 * MiB });
+export const loadedScriptStore = new BoundedScriptStore(loadedScriptsPrefix, {
+  count: 1e4,
+  bytes: 16 * MiB,
+});
+export const evalScriptStore = new BoundedScriptStore("Pe", { count: 500, bytes: 8 * MiB });
 
 export function storedScriptSource(view: ReadView, sha: string): string | undefined {
-  return loadedScripts.source(view, sha) ?? evaluatedScripts.source(view, sha);
+  return loadedScriptStore.source(view, sha) ?? evalScriptStore.source(view, sha);
 }
 
-export function flushScripts(tx: Transaction): void {
+export function deleteAllScripts(tx: Transaction): void {
   tx.useReserve();
-  loadedScripts.clear(tx);
-  evaluatedScripts.clear(tx);
-  tx.put(generationKey, keyToBytes(String(scriptGeneration(tx) + 1)));
+  loadedScriptStore.clear(tx);
+  evalScriptStore.clear(tx);
+  tx.put(generationKey, keyToBytes(String(readScriptCacheGeneration(tx) + 1)));
 }

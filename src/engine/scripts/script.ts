@@ -10,7 +10,7 @@ import { toText } from "../../lua/runtime/numbers.ts";
 import { LuaError } from "../../lua/runtime/state.ts";
 import { firstResult, readOnlyTable, Table } from "../../lua/runtime/values.ts";
 import type { Closure, NativeFunction, Value } from "../../lua/runtime/values.ts";
-import { errorCountedField, redisLuaMembers } from "./redis-library.ts";
+import { skipErrorStatsFieldName, redisLuaMembers } from "./redis-library.ts";
 
 export const knownScriptFlags: readonly string[] = [
   "no-writes",
@@ -23,7 +23,7 @@ const redis = readOnlyTable(redisLuaMembers);
 const noArguments = new Table();
 const globals = createGlobals({ redis, KEYS: noArguments, ARGV: noArguments });
 
-export interface Script {
+export interface CompiledLuaScript {
   readonly sha: string;
   /** The Lua source as a binary string. */
   readonly source: string;
@@ -38,7 +38,7 @@ export interface Script {
 }
 
 /** Compiles a script, or throws INVALID_ARGUMENT. Call it inside runLua(). */
-export function compileScript(source: string, sha: string): Script {
+export function compileScript(source: string, sha: string): CompiledLuaScript {
   const start = source.startsWith("#!") ? source.indexOf("\n") : 0;
   if (start < 0) throw invalidScriptError("Invalid script shebang");
   const flags = start === 0 ? undefined : flagsOf(source.slice(0, start));
@@ -66,14 +66,14 @@ function flagsOf(shebang: string): readonly string[] {
   return flags;
 }
 
-export function errorTextOf({ value }: LuaError): string {
+export function luaErrorMessage({ value }: LuaError): string {
   const text = value instanceof Table ? value.get("err") : `ERR ${toText(tostring([value]))}`;
   return toText(text) ?? "ERR unknown error";
 }
 
 /** Runs a script. An uncaught Lua error is returned as {err = text}. Call it inside runLua(). */
 export function callScript(
-  { main, sha, functionName }: Script,
+  { main, sha, functionName }: CompiledLuaScript,
   keys: readonly string[],
   args: readonly string[],
 ): Value {
@@ -83,10 +83,10 @@ export function callScript(
     const outcome = protectedCall(() => call(main, functionName === undefined ? [] : tables));
     if (!(outcome instanceof LuaError)) return firstResult(outcome);
     const { value, site } = outcome;
-    const isCounted = value instanceof Table && value.get(errorCountedField);
+    const isCounted = value instanceof Table && value.get(skipErrorStatsFieldName);
     const position = site === undefined ? "" : `, on @${site.chunk}:${site.line}.`;
-    const message = `${errorTextOf(outcome)} script: ${functionName ?? sha}${position}`;
-    return new Table().set("err", message).set(errorCountedField, isCounted);
+    const message = `${luaErrorMessage(outcome)} script: ${functionName ?? sha}${position}`;
+    return new Table().set("err", message).set(skipErrorStatsFieldName, isCounted);
   } finally {
     globals.set("KEYS", noArguments).set("ARGV", noArguments);
   }

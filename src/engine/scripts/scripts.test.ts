@@ -4,15 +4,15 @@ import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { resolveEngineSettings } from "../common/settings.ts";
-import type { ScriptHost } from "./redis-library.ts";
-import { LuaScripts } from "./scripts.ts";
+import type { ScriptCommandExecutor } from "./redis-library.ts";
+import { LuaScriptService } from "./scripts.ts";
 
 test("run() needs no protocol, repeats with its seed, and leaves stack to the host", async (t) => {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
   const { scripts } = engine;
   const session = engine.openSession();
-  const run = (source: string, call: ScriptHost["call"], seed = 1): string => {
+  const run = (source: string, call: ScriptCommandExecutor["call"], seed = 1): string => {
     const script = scripts.compile(session, source);
     const host = { call, mayCall: () => true };
     return scripts.run(session, { script, host, seed, keys: ["k"], args: [], convert: String });
@@ -44,7 +44,7 @@ test("run() logs a script that exceeds slowMs, and lets it finish", async (t) =>
   const session = engine.openSession();
   const warn = t.mock.fn((_: string) => {});
   const parts = { clock, warn, random: new SeededRandom(1), settings: resolveEngineSettings({}) };
-  const scripts = new LuaScripts(engine.shardParts.shard, parts);
+  const scripts = new LuaScriptService(engine.shardParts.shard, parts);
   let now = 0;
   t.mock.method(clock, "monotonic", () => now);
   const host = { call: () => (now += 20), mayCall: () => true };

@@ -17,23 +17,23 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { WarningThrottle } from "../common/throttled-warnings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { Session } from "../sessions/session.ts";
-import { LuaFunctions } from "./functions.ts";
+import { LuaFunctionService } from "./functions.ts";
 import { currentRedisLuaState, sha1Hex } from "./redis-library.ts";
-import type { ScriptHost } from "./redis-library.ts";
+import type { ScriptCommandExecutor } from "./redis-library.ts";
 import {
-  evaluatedScripts,
-  flushScripts,
-  scriptGeneration,
-  loadedScripts,
+  evalScriptStore,
+  deleteAllScripts,
+  readScriptCacheGeneration,
+  loadedScriptStore,
   storedScriptSource,
 } from "./script-rows.ts";
 import { callScript, compileScript } from "./script.ts";
-import type { Script } from "./script.ts";
+import type { CompiledLuaScript } from "./script.ts";
 
 const CACHED_SCRIPTS_MAX = 1_000;
 const SHA_LENGTH = 40;
 
-export interface LuaScriptsDependencies {
+export interface LuaScriptServiceDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly settings: EngineSettings;
@@ -41,17 +41,17 @@ export interface LuaScriptsDependencies {
 }
 
 /** A request to run a script. Keys and arguments are binary strings. */
-export interface ScriptCall {
+export interface ScriptCallRequest {
   /** The name of the calling command, such as EVAL. */
   readonly name: string;
-  readonly script: Script;
+  readonly script: CompiledLuaScript;
   readonly keys: readonly string[];
   readonly args: readonly string[];
   readonly isReadOnly: boolean;
 }
 
-export interface ScriptRun<T> extends Pick<ScriptCall, "script" | "keys" | "args"> {
-  readonly host: ScriptHost;
+export interface ScriptRunOptions<T> extends Pick<ScriptCallRequest, "script" | "keys" | "args"> {
+  readonly host: ScriptCommandExecutor;
   /** The random seed, itself random by default. The same seed and replies reproduce a run. */
   readonly seed?: number;
   /** Time that earlier runs of the same call have taken. */
@@ -63,19 +63,19 @@ export interface ScriptRun<T> extends Pick<ScriptCall, "script" | "keys" | "args
 }
 
 interface Cached {
-  readonly script: Script;
+  readonly script: CompiledLuaScript;
   /** The value of `#added` when this entry last moved to the end of the LRU order. */
   usedAt: number;
   isShared: boolean;
   isStored: boolean;
 }
 
-export class LuaScripts {
+export class LuaScriptService {
   /** Sends a source to remember() on the other shards. It is set only with several shards. */
   share: ((source: string) => void) | undefined;
   /** Runs that take longer than this are logged. 0 disables the log. */
   slowMs = 5_000;
-  readonly functions = new LuaFunctions({
+  readonly functions = new LuaFunctionService({
     rows: (session) => this.#rows(session),
     limited: (work) => {
       return this.#limited(0, () => {
@@ -96,9 +96,9 @@ export class LuaScripts {
   #added = 0;
   #generation = 0;
   /** The most recently compiled script, kept to avoid hashing its source twice for one EVAL. */
-  #last: Script | undefined;
+  #lastCompiled: CompiledLuaScript | undefined;
 
-  constructor(shard: Shard, parts: LuaScriptsDependencies) {
+  constructor(shard: Shard, parts: LuaScriptServiceDependencies) {
     const warnings = new WarningThrottle(parts);
     this.#warnings = warnings;
     this.#shard = shard;
@@ -119,13 +119,13 @@ export class LuaScripts {
   }
 
   /** Returns the cached or newly compiled script. Throws INVALID_ARGUMENT or TOO_LARGE. */
-  compile(session: Session, source: string): Script {
+  compile(session: Session, source: string): CompiledLuaScript {
     this.#rows(session);
     return this.#compiled(source).script;
   }
 
   /** Looks up a script by its lower-case SHA-1, first in the cache and then in storage. */
-  find(session: Session, sha: string): Script | undefined {
+  find(session: Session, sha: string): CompiledLuaScript | undefined {
     const rows = this.#rows(session);
     const cached = this.#use(sha);
     if (cached !== undefined || sha.length !== SHA_LENGTH) return cached?.script;
@@ -150,7 +150,7 @@ export class LuaScripts {
       if (!isShared && !cached.isShared) this.share?.(source);
       cached.isShared = true;
       if (cached.isStored || this.#shard.backpressure() !== undefined) return;
-      this.#shard.run((tx) => evaluatedScripts.add(tx, cached.script.sha, source));
+      this.#shard.run((tx) => evalScriptStore.add(tx, cached.script.sha, source));
       cached.isStored = true;
     } catch (error) {
       if (!isCronosError(error) || isInternalError(error)) throw error;
@@ -158,10 +158,10 @@ export class LuaScripts {
   }
 
   /** Compiles a script and stores it durably. It must run on the meta shard. */
-  load(session: Session, source: string): Script {
+  load(session: Session, source: string): CompiledLuaScript {
     const script = this.compile(session, source);
     try {
-      session.writeApart((tx) => loadedScripts.add(tx, script.sha, source));
+      session.writeApart((tx) => loadedScriptStore.add(tx, script.sha, source));
     } catch (error) {
       // Carry on if the script cannot be stored: it is cached, and running it may be what frees
       // disk space.
@@ -171,19 +171,19 @@ export class LuaScripts {
   }
 
   flush(session: Session): void {
-    session.writeApart(flushScripts);
+    session.writeApart(deleteAllScripts);
   }
 
   /**
    * Runs a script atomically. A Lua error is returned as a result; an exception rolls the script
    * back.
    */
-  run<T>(session: Session, run: ScriptRun<T>): T {
+  run<T>(session: Session, run: ScriptRunOptions<T>): T {
     return session.asScript(() => this.call(run));
   }
 
   /** Like run(), for a host that makes the commands atomic itself. */
-  call<T>(run: ScriptRun<T>): T {
+  call<T>(run: ScriptRunOptions<T>): T {
     const { script, keys, args, host, convert, seed = this.#random.below(2 ** 31) } = run;
     const work = (): T => {
       const redis = currentRedisLuaState();
@@ -204,7 +204,7 @@ export class LuaScripts {
     }
   }
 
-  #timed(script: Script, keys: readonly string[], args: readonly string[]): Value {
+  #timed(script: CompiledLuaScript, keys: readonly string[], args: readonly string[]): Value {
     const since = this.#gauges.monotonicMs();
     try {
       return callScript(script, keys, args);
@@ -224,7 +224,7 @@ export class LuaScripts {
   #rows(session?: Session): ReadView {
     const isInOperation = session?.isAtomic === true && session.transaction === undefined;
     const rows = isInOperation ? session.view() : this.#shard.tip;
-    const generation = scriptGeneration(rows);
+    const generation = readScriptCacheGeneration(rows);
     if (generation !== this.#generation) {
       this.#generation = generation;
       this.#cache.clear();
@@ -247,13 +247,13 @@ export class LuaScripts {
       const text = `Script has ${source.length} bytes: expected at most ${SOURCE_BYTES_MAX}`;
       throw new CronosError("TOO_LARGE", text);
     }
-    const sha = this.#last?.source === source ? this.#last.sha : sha1Hex(source);
+    const sha = this.#lastCompiled?.source === source ? this.#lastCompiled.sha : sha1Hex(source);
     const cached = this.#use(sha) ?? this.#add(this.#limited(0, () => compileScript(source, sha)));
-    this.#last = cached.script;
+    this.#lastCompiled = cached.script;
     return cached;
   }
 
-  #add(script: Script): Cached {
+  #add(script: CompiledLuaScript): Cached {
     this.#cachedBytes += script.source.length;
     for (const [sha, oldest] of this.#cache) {
       if (this.#cache.size < CACHED_SCRIPTS_MAX && this.#cachedBytes <= SOURCE_BYTES_MAX) break;

@@ -14,12 +14,12 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { InterruptibleOperations } from "./interruptions.ts";
-import { NamespaceLookup } from "./namespace-lookup.ts";
+import type { InterruptibleOperationTracker } from "./interruptions.ts";
+import { CachedNamespaceResolver } from "./namespace-lookup.ts";
 import type { SessionState } from "./session-state.ts";
 
 /** The error codes that can reveal data which the failed operation has read. */
-const revealing: ReadonlySet<ErrorCode> = new Set([
+const dataRevealingErrorCodes: ReadonlySet<ErrorCode> = new Set([
   "ALREADY_EXISTS",
   "NOT_FOUND",
   "INVALID_ARGUMENT",
@@ -32,8 +32,8 @@ export interface DurableSnapshot {
   readonly index: number;
 }
 
-export interface CallContextOptions {
-  readonly namespace: NamespaceLookup;
+export interface SessionCallContextOptions {
+  readonly namespace: CachedNamespaceResolver;
   readonly transaction: InteractiveTransaction | undefined;
   readonly snapshot?: DurableSnapshot;
   /** The value of SessionState.resets when the call started. */
@@ -42,15 +42,15 @@ export interface CallContextOptions {
   readonly isClosed: boolean;
 }
 
-export class CallContext {
+export class SessionCallContext {
   /** The call's transaction, which may have ended. If undefined, each write commits by itself. */
   readonly transaction: InteractiveTransaction | undefined;
   readonly #state: SessionState;
-  readonly #binding: CallContextOptions;
+  readonly #binding: SessionCallContextOptions;
   /** The last result of inNamespace(), so that a loop resolves its namespace only once. */
-  #sibling: CallContext | undefined;
+  #sibling: SessionCallContext | undefined;
 
-  constructor(state: SessionState, binding: CallContextOptions) {
+  constructor(state: SessionState, binding: SessionCallContextOptions) {
     this.transaction = binding.transaction;
     this.#state = state;
     this.#binding = binding;
@@ -67,22 +67,22 @@ export class CallContext {
   }
 
   /** The context for a part of the call that uses another namespace, which need not exist. */
-  inNamespace(name: string): CallContext {
+  inNamespace(name: string): SessionCallContext {
     if (name === this.namespaceName) return this;
     if (this.#sibling?.namespaceName === name) return this.#sibling;
-    const namespace = new NamespaceLookup(this.#state, name);
-    this.#sibling = new CallContext(this.#state, { ...this.#binding, namespace });
+    const namespace = new CachedNamespaceResolver(this.#state, name);
+    this.#sibling = new SessionCallContext(this.#state, { ...this.#binding, namespace });
     return this.#sibling;
   }
 
   /** The context for a call that another process has forwarded as a part of this transaction. */
-  inTransaction(transaction: InteractiveTransaction): CallContext {
-    return new CallContext(this.#state, { ...this.#binding, transaction });
+  inTransaction(transaction: InteractiveTransaction): SessionCallContext {
+    return new SessionCallContext(this.#state, { ...this.#binding, transaction });
   }
 
   /** The context for a read of an earlier durable state. The caller releases the snapshot. */
-  atSnapshot(snapshot: DurableSnapshot): CallContext {
-    return new CallContext(this.#state, { ...this.#binding, snapshot });
+  atSnapshot(snapshot: DurableSnapshot): SessionCallContext {
+    return new SessionCallContext(this.#state, { ...this.#binding, snapshot });
   }
 
   /** Whether view() always returns the snapshot that was given to atSnapshot(). */
@@ -100,7 +100,7 @@ export class CallContext {
     return this.#state.namespaces;
   }
 
-  get interruptions(): InterruptibleOperations {
+  get interruptions(): InterruptibleOperationTracker {
     return this.#state.interruptions;
   }
 
@@ -194,13 +194,13 @@ export class CallContext {
     return this.#state.visibility.pending;
   }
 
-  /** Makes all writes so far visible to the session. See SessionReadVisibility.seeNewest(). */
+  /** Makes all writes so far visible to the session. See ReplyDurabilityTracker.seeNewest(). */
   seeNewest(): void {
     this.#state.visibility.seeNewest();
   }
 
   /**
-   * Waits until the session's reads and writes are durable. See SessionReadVisibility.settled().
+   * Waits until the session's reads and writes are durable. See ReplyDurabilityTracker.settled().
    */
   settled(): Promise<void> | undefined {
     return this.#state.visibility.settled();
@@ -216,7 +216,7 @@ export class CallContext {
     } catch (error) {
       // Switch to the newest state: an error such as "duplicate key" reveals another client's
       // write, which the next read must find.
-      if (isCronosError(error) && revealing.has(error.code)) visibility.seeNewest();
+      if (isCronosError(error) && dataRevealingErrorCodes.has(error.code)) visibility.seeNewest();
       throw error;
     }
   }

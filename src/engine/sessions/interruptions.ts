@@ -5,9 +5,9 @@
 import { mqlError } from "../../mql/mql-error.ts";
 
 /** The instance that owns newly started operations while claiming() runs. */
-const claim: { by: InterruptibleOperations | undefined } = { by: undefined };
+const currentOwner: { by: InterruptibleOperationTracker | undefined } = { by: undefined };
 
-export class InterruptibleOperations {
+export class InterruptibleOperationTracker {
   readonly #running = new Set<{ isInterrupted: boolean; readonly pass?: () => void }>();
 
   get hasOperations(): boolean {
@@ -25,7 +25,7 @@ export class InterruptibleOperations {
   /** Tracks an operation that runs in another process. `pass` forwards an interrupt to it. */
   trackRemote<T>(result: Promise<T>, pass: () => void): Promise<T> {
     const operation = { isInterrupted: false, pass };
-    const running = (claim.by ?? this).#running;
+    const running = (currentOwner.by ?? this).#running;
     const end = (): void => void running.delete(operation);
     running.add(operation);
     result.then(end, end);
@@ -36,12 +36,12 @@ export class InterruptibleOperations {
    * Takes ownership of the operations that `run` starts, since a session may read another's cursor.
    */
   claiming<T>(run: () => T): T {
-    const outer = claim.by;
-    claim.by = this;
+    const outer = currentOwner.by;
+    currentOwner.by = this;
     try {
       return run();
     } finally {
-      claim.by = outer;
+      currentOwner.by = outer;
     }
   }
 
@@ -51,7 +51,7 @@ export class InterruptibleOperations {
    */
   async during<T>(run: (check: () => void) => Promise<T>): Promise<T> {
     const operation = { isInterrupted: false };
-    const running = (claim.by ?? this).#running;
+    const running = (currentOwner.by ?? this).#running;
     running.add(operation);
     try {
       return await run(() => {

@@ -9,13 +9,13 @@ import type { SessionState } from "./session-state.ts";
 /** Placeholder id of a namespace that has not been resolved yet. */
 const UNKNOWN_ID = -1;
 
-export class NamespaceLookup {
+export class CachedNamespaceResolver {
   readonly #state: SessionState;
   #namespace: SessionNamespace;
   /** The version of the namespace tree in which `#namespace` was found. */
   #version = 0;
   /** The transaction whose commit already checks that the namespace still exists. */
-  #checkedIn: InteractiveTransaction | undefined;
+  #checkingTransaction: InteractiveTransaction | undefined;
 
   /** The namespace need not exist yet. */
   constructor(state: SessionState, name: string) {
@@ -24,8 +24,8 @@ export class NamespaceLookup {
   }
 
   /** Resolves the name immediately. Throws NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
-  static existing(state: SessionState, name: string): NamespaceLookup {
-    const lookup = new NamespaceLookup(state, name);
+  static existing(state: SessionState, name: string): CachedNamespaceResolver {
+    const lookup = new CachedNamespaceResolver(state, name);
     lookup.#refresh();
     return lookup;
   }
@@ -44,7 +44,8 @@ export class NamespaceLookup {
       return live;
     }
     if (state.namespaces.version !== this.#version) this.#refresh();
-    if (transaction !== undefined && transaction !== this.#checkedIn) this.#checkIn(transaction);
+    if (transaction !== undefined && transaction !== this.#checkingTransaction)
+      this.#checkExistsAtCommit(transaction);
     return this.#namespace;
   }
 
@@ -61,11 +62,11 @@ export class NamespaceLookup {
    * Makes the commit check that the namespace still exists. Otherwise a commit after a purge of the
    * namespace would leave orphaned rows.
    */
-  #checkIn(transaction: InteractiveTransaction): void {
+  #checkExistsAtCommit(transaction: InteractiveTransaction): void {
     const { namespaces, namespaceNames } = this.#state;
     const { id, name } = this.#namespace;
     namespaceNames.set(id, name);
     transaction.checkAtCommit((view) => namespaces.check(view, { id, name }));
-    this.#checkedIn = transaction;
+    this.#checkingTransaction = transaction;
   }
 }

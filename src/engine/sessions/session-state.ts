@@ -1,6 +1,6 @@
 /**
  * The state that all calls of a session share. The session's transaction and namespace are
- * deliberately absent: each call has its own, in its CallContext.
+ * deliberately absent: each call has its own, in its SessionCallContext.
  */
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -8,14 +8,14 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { ExpectedNamespaceResolution } from "../keys/expected-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import { InterruptibleOperations } from "./interruptions.ts";
-import { SessionReadVisibility } from "./visibility.ts";
+import { InterruptibleOperationTracker } from "./interruptions.ts";
+import { ReplyDurabilityTracker } from "./visibility.ts";
 
 export class SessionState {
   readonly shard: Shard;
   readonly namespaces: NamespacesService;
-  readonly visibility: SessionReadVisibility;
-  readonly interruptions = new InterruptibleOperations();
+  readonly visibility: ReplyDurabilityTracker;
+  readonly interruptions = new InterruptibleOperationTracker();
   /** The atomic operation that is running. It is synchronous, so no other call can see it. */
   operation: Transaction | undefined;
   /** The time at which the running script began. */
@@ -35,7 +35,7 @@ export class SessionState {
   constructor(shard: Shard, namespaces: NamespacesService) {
     this.shard = shard;
     this.namespaces = namespaces;
-    this.visibility = new SessionReadVisibility(shard);
+    this.visibility = new ReplyDurabilityTracker(shard);
   }
 
   /** The state with the writes of all sessions, including those of the running operation. */

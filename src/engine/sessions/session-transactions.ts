@@ -21,7 +21,7 @@ import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import { describeRow } from "../common/row-name.ts";
-import type { CallContext } from "./call-context.ts";
+import type { SessionCallContext } from "./call-context.ts";
 import type { SessionState } from "./session-state.ts";
 
 interface SessionTransactionsDependencies {
@@ -35,16 +35,16 @@ interface SessionTransactionsDependencies {
 /** The members of Session that its transactions use. */
 interface OwningSession {
   readonly owner: string;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   useTransaction(transaction: InteractiveTransaction | undefined): void;
 }
 
-export class SessionTransactions {
+export class SessionTransactionManager {
   readonly #parts: SessionTransactionsDependencies;
   readonly #session: OwningSession;
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
-  #failed: TransactionFootprint | undefined;
+  #conflictedReadWriteSet: TransactionFootprint | undefined;
 
   constructor(parts: SessionTransactionsDependencies, session: OwningSession, state: SessionState) {
     this.#parts = parts;
@@ -59,11 +59,12 @@ export class SessionTransactions {
    */
   begin(isExclusive: boolean): Promise<void> | undefined {
     this.#state.namespaceNames.clear();
-    const failed = isExclusive ? exclusiveFootprint : this.#failed;
-    this.#failed = undefined;
-    const turn = failed === undefined ? undefined : this.#parts.shard.retryPriorities.take(failed);
-    if (isExclusive && turn !== undefined) turn.onOverdue = (ms) => this.#heldTooLong(ms);
-    if (turn !== undefined) return this.#beginWithPriority(turn);
+    const failed = isExclusive ? exclusiveFootprint : this.#conflictedReadWriteSet;
+    this.#conflictedReadWriteSet = undefined;
+    const priority =
+      failed === undefined ? undefined : this.#parts.shard.retryPriorities.take(failed);
+    if (isExclusive && priority !== undefined) priority.onOverdue = (ms) => this.#heldTooLong(ms);
+    if (priority !== undefined) return this.#beginWithPriority(priority);
     if (isExclusive) {
       throw new CronosError("OVERLOADED", "Transaction cannot be exclusive: too many are waiting");
     }
@@ -85,20 +86,20 @@ export class SessionTransactions {
     );
   }
 
-  async #beginWithPriority(turn: RetryPriority): Promise<void> {
+  async #beginWithPriority(priority: RetryPriority): Promise<void> {
     const { context } = this.#session;
-    await turn.begun;
+    await priority.begun;
     // Yield to the event loop, so that writers that were delayed by backpressure run first.
     await new Promise<void>((resolve) => this.#parts.clock.soon(resolve));
     try {
       // Do not begin if the client has disconnected meanwhile, or its transaction would stay open.
-      if (context.isAbandoned) turn.end();
+      if (context.isAbandoned) priority.end();
       else
         this.#session.useTransaction(
-          this.#parts.shard.begin({ turn, onTimeout: this.#reportTimeout }),
+          this.#parts.shard.begin({ turn: priority, onTimeout: this.#reportTimeout }),
         );
     } catch (error) {
-      turn.end();
+      priority.end();
       throw error;
     }
   }
@@ -123,7 +124,7 @@ export class SessionTransactions {
       transaction.rollback();
       if (!isCronosError(error, "CONFLICT")) throw error;
       this.#parts.metrics.count("transactionConflicts");
-      this.#failed = transaction.failed;
+      this.#conflictedReadWriteSet = transaction.failed;
       this.#state.visibility.reveal();
       const { key } = error.details;
       if (typeof key !== "string") throw error;
@@ -159,6 +160,6 @@ export class SessionTransactions {
 
   /** Lets the next transaction begin without retry priority. */
   forgetConflict(): void {
-    this.#failed = undefined;
+    this.#conflictedReadWriteSet = undefined;
   }
 }

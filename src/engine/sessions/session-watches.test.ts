@@ -4,7 +4,7 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { deleteKey, expireKey } from "../../models/keys/generic.ts";
 import { setFields } from "../../models/keys/hashes.ts";
 import { setString } from "../../models/keys/strings.ts";
-import { SessionWatches } from "./session-watches.ts";
+import { SessionWatchedKeys } from "./session-watches.ts";
 
 const value = Buffer.from("1");
 
@@ -17,14 +17,14 @@ async function opened() {
     run((tx, keys) => expireKey(tx, keys, { key, expiresAt: keys.now + 50, condition }));
   };
   const watch = (...names: string[]) => {
-    const watches = new SessionWatches(shard);
+    const watches = new SessionWatchedKeys(shard);
     watches.add(context(), names);
     return { watches, changed: () => watches.haveChanged(context()) };
   };
   return { ...fixture, set, expire, watch };
 }
 
-test("SessionWatches notices every write to its keys and none to others", async () => {
+test("SessionWatchedKeys notices every write to its keys and none to others", async () => {
   const { run, set, watch } = await opened();
   set("a");
   run((tx, keys) => setFields(tx, keys, { key: "h", fields: [["f", value]] }));
@@ -43,7 +43,7 @@ test("SessionWatches notices every write to its keys and none to others", async 
   assert.equal(a.changed(), false);
 });
 
-test("SessionWatches: expiry counts as a change, but the later removal does not", async () => {
+test("SessionWatchedKeys: expiry counts as a change, but the later removal does not", async () => {
   const { clock, set, expire, watch, pass } = await opened();
   set("a");
   expire("a");
@@ -58,9 +58,9 @@ test("SessionWatches: expiry counts as a change, but the later removal does not"
   assert.equal(after.changed(), true);
 });
 
-test("SessionWatches.isInFlight() detects writes that reads do not show yet", async () => {
+test("SessionWatchedKeys.isInFlight() detects writes that reads do not show yet", async () => {
   const { context, log, pass, run, set, shard } = await opened();
-  const watches = new SessionWatches(shard);
+  const watches = new SessionWatchedKeys(shard);
   const inFlight = (key: string) => watches.isInFlight(context(), [key]);
   run((tx, keys) => setFields(tx, keys, { key: "h", fields: [["f", value]] }));
   set("b");

@@ -36,7 +36,7 @@ interface WatchedKey {
   readonly wasThere: boolean;
 }
 
-export class SessionWatches {
+export class SessionWatchedKeys {
   readonly #shard: Shard;
   readonly #rows: RowsWatch[] = [];
   #keys: WatchedKey[] = [];
@@ -67,7 +67,7 @@ export class SessionWatches {
   async #waitForKeys(session: WatchingSession, names: readonly Key[]): Promise<void> {
     if (this.#hadConflict) {
       this.#hadConflict = false;
-      const footprint = this.#footprint(session.keys(), names);
+      const footprint = this.#readWriteSet(session.keys(), names);
       const priority = this.#shard.retryPriorities.take(footprint, WATCH_IDLE_MS_MAX);
       const { context } = session;
       await priority?.begun;
@@ -100,7 +100,7 @@ export class SessionWatches {
   }
 
   /** Returns the rows that a transaction watching these keys is assumed to read and write. */
-  #footprint(keys: KeyContext, names: readonly Key[]): TransactionFootprint {
+  #readWriteSet(keys: KeyContext, names: readonly Key[]): TransactionFootprint {
     const area = new KeyRangeSet();
     for (const key of names) {
       for (const { start, end } of rowsOf(keys, key)) area.deleteRange(start, end);

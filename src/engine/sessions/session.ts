@@ -2,8 +2,8 @@
  * The state of one client, whatever its protocol: its namespace, its open transaction, and the keys
  * that it watches.
  *
- * Reads and writes go through a CallContext. An asynchronous call takes `context` once, when it
- * starts. Synchronous calls can use the methods of the same names here, which delegate to it.
+ * Reads and writes go through a SessionCallContext. An asynchronous call takes `context` once, when
+ * it starts. Synchronous calls can use the methods of the same names here, which delegate to it.
  */
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
@@ -28,15 +28,15 @@ import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import { SessionKeyContext } from "../keys/session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import { CallContext } from "./call-context.ts";
-import { NamespaceLookup } from "./namespace-lookup.ts";
+import { SessionCallContext } from "./call-context.ts";
+import { CachedNamespaceResolver } from "./namespace-lookup.ts";
 import { SessionState } from "./session-state.ts";
-import { SessionTransactions } from "./session-transactions.ts";
-import { SessionWatches } from "./session-watches.ts";
+import { SessionTransactionManager } from "./session-transactions.ts";
+import { SessionWatchedKeys } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatchRegistry } from "../keys/zmap-watches.ts";
 
 /** The engine services that a session depends on. */
-export interface SessionHost {
+export interface SessionDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly keys: SharedKeyspaceServices;
@@ -62,31 +62,31 @@ export class Session {
   owner = "A session";
   /** Set with several shards. Throws unless the namespace's ordered map is on this shard. */
   checkMap: ((namespaceId: number) => void) | undefined;
-  #namespace: NamespaceLookup;
-  #context: CallContext;
+  #namespace: CachedNamespaceResolver;
+  #context: SessionCallContext;
   #isClosed = false;
   #zmap = new ZMapKeyspace(globalNamespace.id);
-  readonly #transactions: SessionTransactions;
-  readonly #watches: SessionWatches;
+  readonly #transactions: SessionTransactionManager;
+  readonly #watches: SessionWatchedKeys;
   #random: Random | undefined;
 
-  constructor(host: SessionHost) {
+  constructor(host: SessionDependencies) {
     const { shard, clock, keys, namespaces, zmapWatches, metrics } = host;
     this.#metrics = metrics;
     this.#zmapWatches = zmapWatches;
     this.#shard = shard;
-    this.#watches = new SessionWatches(shard);
+    this.#watches = new SessionWatchedKeys(shard);
     this.#clock = clock;
     this.namespaces = namespaces;
     this.#keys = new SessionKeyContext(keys, globalNamespace);
     this.#state = new SessionState(shard, namespaces);
-    this.#transactions = new SessionTransactions(host, this, this.#state);
-    this.#namespace = new NamespaceLookup(this.#state, globalNamespace.name);
+    this.#transactions = new SessionTransactionManager(host, this, this.#state);
+    this.#namespace = new CachedNamespaceResolver(this.#state, globalNamespace.name);
     this.#context = this.#contextFor(undefined);
   }
 
   /** The context for a call that starts now. */
-  get context(): CallContext {
+  get context(): SessionCallContext {
     return this.#context;
   }
 
@@ -103,8 +103,8 @@ export class Session {
     this.#context = this.#contextFor(transaction);
   }
 
-  #contextFor(transaction: InteractiveTransaction | undefined): CallContext {
-    return new CallContext(this.#state, {
+  #contextFor(transaction: InteractiveTransaction | undefined): SessionCallContext {
+    return new SessionCallContext(this.#state, {
       namespace: this.#namespace,
       transaction,
       resets: this.#state.resets,
@@ -136,7 +136,7 @@ export class Session {
 
   /** Switches to a namespace. Throws NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   useNamespace(name: string): void {
-    this.#namespace = NamespaceLookup.existing(this.#state, name);
+    this.#namespace = CachedNamespaceResolver.existing(this.#state, name);
     this.#context = this.#contextFor(this.transaction);
   }
 
@@ -148,7 +148,7 @@ export class Session {
 
   /** Like useNamespace(), but resolves the name lazily, so the namespace need not exist yet. */
   enterNamespace(name: string): void {
-    this.#namespace = new NamespaceLookup(this.#state, name);
+    this.#namespace = new CachedNamespaceResolver(this.#state, name);
     this.#context = this.#contextFor(this.transaction);
   }
 
@@ -285,7 +285,10 @@ export class Session {
     return this.#zmapWatches.watch(this.zmap.row(key));
   }
 
-  /** Begins a transaction. A returned promise must be awaited; see SessionTransactions.begin(). */
+  /**
+   * Begins a transaction. A returned promise must be awaited; see
+   * SessionTransactionManager.begin().
+   */
   begin(isExclusive = false): Promise<void> | undefined {
     return this.#transactions.begin(isExclusive);
   }
@@ -321,7 +324,7 @@ export class Session {
     if (this.transaction !== undefined) this.transaction.snapshotReads = isOn;
   }
 
-  /** Returns a promise to await before watch(), if needed. See SessionWatches.prepare(). */
+  /** Returns a promise to await before watch(), if needed. See SessionWatchedKeys.prepare(). */
   watchable(keys: readonly Key[]): Promise<void> | undefined {
     return this.#watches.prepare(this, keys);
   }
@@ -367,7 +370,7 @@ export class Session {
     this.transaction?.rollback();
     this.#watches.reset();
     this.assumed = undefined;
-    this.#namespace = new NamespaceLookup(this.#state, globalNamespace.name);
+    this.#namespace = new CachedNamespaceResolver(this.#state, globalNamespace.name);
     this.useTransaction(undefined);
   }
 

@@ -13,7 +13,7 @@ import type { PendingWrites } from "../../shard/batch.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
-export class SessionReadVisibility {
+export class ReplyDurabilityTracker {
   readonly #shard: Shard;
   /** The newest record that the session's replies depend on. */
   #awaited: PendingWrites | undefined;

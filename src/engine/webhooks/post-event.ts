@@ -6,14 +6,14 @@ import { isUtf8 } from "node:buffer";
 import { toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EventDelivery } from "../events/events-api.ts";
-import { messageId, signedHeaders } from "./signature.ts";
+import { stableWebhookMessageId, buildSignatureHeaders } from "./signature.ts";
 import { postWithTraceContext } from "./traced-post.ts";
-import type { WebhookSender, WebhookResponse, WebhookRow } from "./webhook.ts";
+import type { WebhookSender, WebhookHttpResponse, WebhookRow } from "./webhook.ts";
 
 /** The longest wait that a receiver can ask for. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
-export interface WebhookContext {
+export interface WebhookDeliveryContext {
   readonly namespace: string;
   readonly group: string;
   readonly row: WebhookRow;
@@ -31,7 +31,10 @@ export interface WebhookContext {
  * Posts the event. On a 2xx response the worker acknowledges it; otherwise it is rejected or
  * postponed.
  */
-export async function postEvent(event: EventDelivery, posting: WebhookContext): Promise<void> {
+export async function postEventToWebhook(
+  event: EventDelivery,
+  posting: WebhookDeliveryContext,
+): Promise<void> {
   const { namespace, group, row, outbound, clock } = posting;
   const { topic, id, at, meta, createdAt, attempt, partition, offset, signal } = event;
   const bytes = Buffer.from(event.payload);
@@ -43,8 +46,8 @@ export async function postEvent(event: EventDelivery, posting: WebhookContext): 
   const now = clock.now();
   const { secret, before, timeoutMs } = row;
   const secrets = before !== undefined && before.until > now ? [secret, before.secret] : [secret];
-  const message = messageId([namespace, topic, group, partition, offset, createdAt]);
-  const headers = { ...row.headers, ...signedHeaders({ id: message, now, body }, secrets) };
+  const message = stableWebhookMessageId([namespace, topic, group, partition, offset, createdAt]);
+  const headers = { ...row.headers, ...buildSignatureHeaders({ id: message, now, body }, secrets) };
   let error: string;
   let status: number | undefined;
   let delayMs: number | undefined;
@@ -54,7 +57,7 @@ export async function postEvent(event: EventDelivery, posting: WebhookContext): 
     if (answer.status >= 200 && answer.status < 300) return;
     status = answer.status;
     error = errorOf(answer);
-    delayMs = delayOf(answer, clock.now());
+    delayMs = parseRetryAfter(answer, clock.now());
   } catch (thrown) {
     // Do not record a failure after an abort: the event was cancelled or the server is stopping, so
     // this worker no longer owns it.
@@ -74,14 +77,17 @@ export async function postEvent(event: EventDelivery, posting: WebhookContext): 
   }
 }
 
-function errorOf({ status, text }: WebhookResponse): string {
+function errorOf({ status, text }: WebhookHttpResponse): string {
   if (status >= 300 && status < 400) return `HTTP ${status}: redirects are not followed`;
   const line = text.replaceAll(/\s+/g, " ").trim();
   return line === "" ? `HTTP ${status}` : `HTTP ${status}: ${line}`;
 }
 
 /** Parses Retry-After, which is either a number of seconds or a date. */
-function delayOf({ retryAfter = "" }: WebhookResponse, now: number): number | undefined {
+function parseRetryAfter(
+  { retryAfter = "" }: WebhookHttpResponse,
+  now: number,
+): number | undefined {
   const ms = /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - now;
   return ms > 0 ? Math.min(ms, RETRY_AFTER_MS_MAX) : undefined;
 }

@@ -9,12 +9,12 @@ import type { Random } from "../../ports/random.ts";
 const PREFIX = "whsec_";
 const SECRET_BYTES = { min: 24, max: 64 } as const;
 
-export function newSecret(random: Random): string {
+export function generateWebhookSecret(random: Random): string {
   return PREFIX + Buffer.from(random.bytes(SECRET_BYTES.min)).toString("base64");
 }
 
 /** Throws INVALID_ARGUMENT for a malformed secret. The error does not include the secret. */
-export function checkSecret(secret: string): void {
+export function checkWebhookSecretFormat(secret: string): void {
   const key = keyOf(secret);
   const { min, max } = SECRET_BYTES;
   const isWritten = PREFIX + key.toString("base64") === secret;
@@ -27,11 +27,11 @@ export function checkSecret(secret: string): void {
 }
 
 /** Returns an id that is the same for every attempt. It is a hash, so it is always header-safe. */
-export function messageId(names: readonly (string | number)[]): string {
+export function stableWebhookMessageId(names: readonly (string | number)[]): string {
   return `msg_${createHash("sha256").update(JSON.stringify(names)).digest("hex").slice(0, 32)}`;
 }
 
-export function signedHeaders(
+export function buildSignatureHeaders(
   { id, now, body }: { readonly id: string; readonly now: number; readonly body: Buffer },
   secrets: readonly string[],
 ): Record<string, string> {

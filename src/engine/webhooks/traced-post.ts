@@ -9,14 +9,14 @@ import {
 } from "../../ports/trace-context.ts";
 import type { TraceCarrier } from "../../ports/trace-context.ts";
 import { inSpan, isTracing } from "../../ports/tracing.ts";
-import type { WebhookSender, WebhookPost, WebhookResponse } from "./webhook.ts";
+import type { WebhookSender, WebhookHttpRequest, WebhookHttpResponse } from "./webhook.ts";
 
 export function postWithTraceContext(
   outbound: WebhookSender,
-  post: WebhookPost,
+  post: WebhookHttpRequest,
   meta: TraceCarrier,
-): Promise<WebhookResponse> {
-  const send = (): Promise<WebhookResponse> => {
+): Promise<WebhookHttpResponse> {
+  const send = (): Promise<WebhookHttpResponse> => {
     // The context is parsed and reformatted, because `meta` may contain text that is unsafe in a
     // header.
     const published = parseTraceContext(meta);

@@ -6,7 +6,7 @@ import { redactUrlSecrets } from "../../base/redact-url.ts";
 
 const URL_CHARACTERS_MAX = 2000;
 
-export interface WebhookRequest {
+export interface WebhookDefinitionInput {
   readonly url: string;
   /** The signing secret. If omitted, the existing secret is kept or a new one is generated. */
   readonly secret?: string | undefined;
@@ -43,7 +43,7 @@ export interface WebhookInfo extends Omit<WebhookRow, "secret" | "before" | "hea
   readonly secret?: string | undefined;
 }
 
-export interface WebhookPost {
+export interface WebhookHttpRequest {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
@@ -51,7 +51,7 @@ export interface WebhookPost {
   readonly signal: AbortSignal;
 }
 
-export interface WebhookResponse {
+export interface WebhookHttpResponse {
   readonly status: number;
   /** The beginning of the response body. */
   readonly text: string;
@@ -63,7 +63,7 @@ export interface WebhookSender {
   /** Returns the reason the URL is not allowed, or undefined if it is. */
   refusalOf(url: URL): string | undefined;
   /** Sends a request. Rejects with a readable message if there is no response. */
-  post(post: WebhookPost): Promise<WebhookResponse>;
+  post(post: WebhookHttpRequest): Promise<WebhookHttpResponse>;
 }
 
 /** Parses a webhook URL. Throws INVALID_ARGUMENT unless it is a valid HTTP or HTTPS URL. */

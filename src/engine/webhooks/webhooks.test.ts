@@ -15,14 +15,14 @@ import {
   url,
 } from "../../../test/support/webhook-fixture.ts";
 import { CronosError } from "../../base/errors.ts";
-import { signedHeaders } from "./signature.ts";
+import { buildSignatureHeaders } from "./signature.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-test("signatures are those of the example of Standard Webhooks", () => {
+test("signatures are those of the example of Standard WebhookManager", () => {
   const body = Buffer.from('{"test": 2432232314}');
   const message = { id: "msg_p5jXN8AQM9LWM0D4loKWxJek", now: 1_614_265_330_999, body };
-  assert.deepEqual(signedHeaders(message, ["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"]), {
+  assert.deepEqual(buildSignatureHeaders(message, ["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"]), {
     "webhook-id": message.id,
     "webhook-timestamp": "1614265330",
     "webhook-signature": "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=",
@@ -42,7 +42,7 @@ test("an event is posted when it is due, signed, and once", async (t) => {
   const event = { id: "a", at, payloadBase64: "/w==", meta: { k: "v" }, createdAt, attempt: 1 };
   assert.deepEqual(JSON.parse(body.toString()), { namespace: "global", ...webhookName, ...event });
   const id = String(headers["webhook-id"]);
-  assert.deepEqual(headers, signedHeaders({ id, now: at, body }, [secret]));
+  assert.deepEqual(headers, buildSignatureHeaders({ id, now: at, body }, [secret]));
   await db.advance(3_600_000);
   assert.deepEqual(receiver.take(), ["a/1"]);
   assert.equal((await put()).secret, undefined);

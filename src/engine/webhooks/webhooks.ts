@@ -20,7 +20,7 @@ import {
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { bindingRunAsUser, backgroundWorkDenial } from "../operations/binding-permissions.ts";
+import { bindingRunAsUser, backgroundWorkDenialReason } from "../operations/binding-permissions.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import { consumerAccessRequests } from "../operations/guarded-events.ts";
 import type { Account, UserStore } from "../auth/users.ts";
@@ -28,11 +28,11 @@ import type { WarningThrottle } from "../common/throttled-warnings.ts";
 import type { EventsApi, EventWorker } from "../events/events-api.ts";
 import { MonitorAccessFilter } from "../monitor/viewer.ts";
 import { normalizeCustomHeaders } from "./custom-headers.ts";
-import { postEvent } from "./post-event.ts";
-import type { WebhookContext } from "./post-event.ts";
-import { checkSecret, newSecret } from "./signature.ts";
+import { postEventToWebhook } from "./post-event.ts";
+import type { WebhookDeliveryContext } from "./post-event.ts";
+import { checkWebhookSecretFormat, generateWebhookSecret } from "./signature.ts";
 import { parseWebhookUrl } from "./webhook.ts";
-import type { WebhookSender, WebhookInfo, WebhookRequest, WebhookRow } from "./webhook.ts";
+import type { WebhookSender, WebhookInfo, WebhookDefinitionInput, WebhookRow } from "./webhook.ts";
 
 const WEBHOOKS_MAX = 1000;
 const defaults = { concurrency: 8, timeoutMs: 15_000 } as const;
@@ -43,7 +43,7 @@ const OLD_SECRET_MS = 86_400_000;
  */
 const CLOSE_MS = 5000;
 
-export interface WebhooksDependencies {
+export interface WebhookManagerDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
@@ -57,7 +57,7 @@ export interface WebhooksDependencies {
   readonly namespaceId: (name: string) => number;
 }
 
-export interface WebhookCaller {
+export interface WebhookApiCaller {
   readonly namespace: string;
   /** The user's account, or undefined for unrestricted access. */
   readonly account: Account | undefined;
@@ -73,13 +73,13 @@ export interface WebhookRef extends TopicAndGroup {
   readonly namespaceId: number;
 }
 
-type CheckedRequest = WebhookRequest & Pick<WebhookRow, "user">;
+type CheckedRequest = WebhookDefinitionInput & Pick<WebhookRow, "user">;
 
 /** Stores webhooks on their topics' shards. The caller checks permissions. */
 export interface WebhookStore {
   list(namespaceId: number): Promise<readonly (WebhookInfo & { readonly origin: string })[]>;
-  put(place: WebhookRef, request: CheckedRequest): Promise<WebhookInfo>;
-  delete(place: WebhookRef): Promise<boolean>;
+  put(webhookRef: WebhookRef, request: CheckedRequest): Promise<WebhookInfo>;
+  delete(webhookRef: WebhookRef): Promise<boolean>;
 }
 
 interface Stored {
@@ -88,7 +88,7 @@ interface Stored {
   readonly row: WebhookRow;
 }
 
-export class Webhooks {
+export class WebhookManager {
   /** The store for the local shard's webhooks. */
   readonly localStore: WebhookStore = {
     list: async (namespaceId) => {
@@ -97,14 +97,14 @@ export class Webhooks {
         return { ...this.#infoOf(each), origin: new URL(each.row.url).origin };
       });
     },
-    put: (place, request) => this.#put(place, request),
-    delete: (place) => this.#delete(place),
+    put: (webhookRef, request) => this.#put(webhookRef, request),
+    delete: (webhookRef) => this.#delete(webhookRef),
   };
   /**
    * The store in use. With several shards, it is replaced by one that routes to each topic's shard.
    */
   store = this.localStore;
-  readonly #parts: WebhooksDependencies;
+  readonly #parts: WebhookManagerDependencies;
   /**
    * The running workers, keyed by group id and definition, so that a change restarts the worker.
    */
@@ -116,9 +116,9 @@ export class Webhooks {
   #outbound: WebhookSender | undefined;
   #isReconcileScheduled = false;
   /** The id of the topic that is about to move to another shard. */
-  #leaving: number | undefined;
+  #movingTopicId: number | undefined;
 
-  constructor(parts: WebhooksDependencies) {
+  constructor(parts: WebhookManagerDependencies) {
     this.#parts = parts;
     parts.users.onChange(() => this.#reconcileSoon());
     parts.model.consumers.onGroupEnded = () => this.#reconcileSoon();
@@ -145,18 +145,18 @@ export class Webhooks {
    * Stops the topic's webhooks until resume(), and resolves when their in-flight posts have ended.
    */
   async suspend(topicId: number): Promise<void> {
-    this.#leaving = topicId;
+    this.#movingTopicId = topicId;
     this.#reconcile();
     await Promise.all(this.#ending);
   }
 
   /** Ends a suspension, and starts the webhooks of topics that have moved to this shard. */
   resume(): void {
-    this.#leaving = undefined;
+    this.#movingTopicId = undefined;
     this.#reconcileSoon();
   }
 
-  async list(caller: WebhookCaller): Promise<WebhookInfo[]> {
+  async list(caller: WebhookApiCaller): Promise<WebhookInfo[]> {
     const viewer = this.#viewerOf(caller);
     viewer.require("listGroups");
     const all = await this.store.list(viewer.namespaceId);
@@ -171,9 +171,9 @@ export class Webhooks {
 
   /** Creates the group if it is new, and sets or changes its webhook. */
   async put(
-    caller: WebhookCaller,
+    caller: WebhookApiCaller,
     name: TopicAndGroup,
-    request: WebhookRequest,
+    request: WebhookDefinitionInput,
   ): Promise<WebhookInfo> {
     const { namespace, account } = caller;
     const viewer = this.#allowedToChange(caller, name);
@@ -183,7 +183,7 @@ export class Webhooks {
     }
     const refusal = this.#hostRefusal(parseWebhookUrl(request.url));
     if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `Webhook: ${refusal}`);
-    if (request.secret !== undefined) checkSecret(request.secret);
+    if (request.secret !== undefined) checkWebhookSecretFormat(request.secret);
     const headers = request.headers && normalizeCustomHeaders(request.headers);
     await this.#parts.eventsOf(namespace).createGroup(name.group, name.topic);
     const checked = { ...request, headers, user: bindingRunAsUser(account) };
@@ -191,24 +191,24 @@ export class Webhooks {
   }
 
   /** Deletes a group's webhook but keeps the group. Resolves to false if it had no webhook. */
-  async delete(caller: WebhookCaller, name: TopicAndGroup): Promise<boolean> {
+  async delete(caller: WebhookApiCaller, name: TopicAndGroup): Promise<boolean> {
     const { namespaceId } = this.#allowedToChange(caller, name);
     return this.store.delete({ ...name, namespaceId });
   }
 
-  #put(place: WebhookRef, request: CheckedRequest): Promise<WebhookInfo> {
+  #put(webhookRef: WebhookRef, request: CheckedRequest): Promise<WebhookInfo> {
     const { shard, model, clock, random, namespaceName } = this.#parts;
-    const ref = topicRef(place.namespaceId, place.topic);
-    const namespace = namespaceName(place.namespaceId) ?? "";
+    const ref = topicRef(webhookRef.namespaceId, webhookRef.topic);
+    const namespace = namespaceName(webhookRef.namespaceId) ?? "";
     return shard.execute((tx) => {
       const topic = model.catalog.findWhole(ref) ?? model.catalog.get(ref);
-      const group = model.groups.get(topic, place.group);
+      const group = model.groups.get(topic, webhookRef.group);
       const all = this.#stored();
       const old = all.find((each) => each.group === group)?.row;
       if (old === undefined && all.length >= WEBHOOKS_MAX) {
         throw new CronosError("TOO_LARGE", `Database must have at most ${WEBHOOKS_MAX} webhooks`);
       }
-      const secret = request.secret ?? old?.secret ?? newSecret(random);
+      const secret = request.secret ?? old?.secret ?? generateWebhookSecret(random);
       const replaced = old && { secret: old.secret, until: clock.now() + OLD_SECRET_MS };
       const row: WebhookRow = {
         url: request.url,
@@ -226,11 +226,11 @@ export class Webhooks {
     });
   }
 
-  #delete(place: WebhookRef): Promise<boolean> {
+  #delete(webhookRef: WebhookRef): Promise<boolean> {
     const { shard, model } = this.#parts;
     return shard.execute((tx) => {
-      const topic = model.catalog.findOpen(topicRef(place.namespaceId, place.topic));
-      const key = topic && webhookKey(topic.id, place.group);
+      const topic = model.catalog.findOpen(topicRef(webhookRef.namespaceId, webhookRef.topic));
+      const key = topic && webhookKey(topic.id, webhookRef.group);
       if (key === undefined || tx.get(key) === undefined) return false;
       tx.delete(key);
       tx.onApplied(() => this.#reconcileSoon());
@@ -238,14 +238,14 @@ export class Webhooks {
     });
   }
 
-  #allowedToChange(caller: WebhookCaller, { topic, group }: TopicAndGroup): MonitorAccessFilter {
+  #allowedToChange(caller: WebhookApiCaller, { topic, group }: TopicAndGroup): MonitorAccessFilter {
     const viewer = this.#viewerOf(caller);
     viewer.require("createGroup", topic);
     checkWellFormedUnicode("Group", group);
     return viewer;
   }
 
-  #viewerOf(caller: WebhookCaller): MonitorAccessFilter {
+  #viewerOf(caller: WebhookApiCaller): MonitorAccessFilter {
     const { model, namespaceId } = this.#parts;
     return new MonitorAccessFilter({
       ...caller,
@@ -288,7 +288,7 @@ export class Webhooks {
     const needs = consumerAccessRequests(group.topic.name, namespace);
     return (
       this.#hostRefusal(new URL(row.url)) ??
-      backgroundWorkDenial(this.#parts.users, row.user, needs)
+      backgroundWorkDenialReason(this.#parts.users, row.user, needs)
     );
   }
 
@@ -312,7 +312,7 @@ export class Webhooks {
     const stopped = new Set<string>();
     for (const stored of this.#stored()) {
       const { group, namespace, row } = stored;
-      if (group.topic.id === this.#leaving) continue;
+      if (group.topic.id === this.#movingTopicId) continue;
       const refusal = this.#refusalOf(stored);
       if (refusal === undefined) wanted.set(JSON.stringify([group.id, namespace, row]), stored);
       else stopped.add(`${titleOf(group)} in namespace ${namespace} is stopped: ${refusal}`);
@@ -328,7 +328,7 @@ export class Webhooks {
   #work({ group, namespace, row }: Stored, outbound: WebhookSender): EventWorker {
     const { clock, eventsOf } = this.#parts;
     const onFailure = (error: string): void => this.#warn(group, `failed: ${error}`);
-    const posting: WebhookContext = {
+    const posting: WebhookDeliveryContext = {
       namespace,
       group: group.name,
       row,
@@ -340,7 +340,7 @@ export class Webhooks {
     };
     const { concurrency } = row;
     const options = { topic: group.topic.name, group: group.name, concurrency, onFailure() {} };
-    const worker = eventsOf(namespace).work(options, (event) => postEvent(event, posting));
+    const worker = eventsOf(namespace).work(options, (event) => postEventToWebhook(event, posting));
     worker.done.catch((error: unknown) => this.#warn(group, `has ended: ${String(error)}`));
     return worker;
   }

@@ -2,7 +2,7 @@
 import type { Call } from "../ast.ts";
 import { functionTraitsOf } from "./function-traits.ts";
 import { isMathFunction } from "./math.ts";
-import { isIndicator } from "./technical-analysis.ts";
+import { isTechnicalIndicator } from "./technical-analysis.ts";
 
 /** After this many periods, the start value has a negligible effect on an exponential average. */
 const WARM_PERIODS = 10;
@@ -19,7 +19,7 @@ export interface FunctionLookback {
 }
 
 /** Returns a function's lookback, or undefined if it depends on only one window or value. */
-export function lookbackOf(call: Call): FunctionLookback | undefined {
+export function functionLookbackOf(call: Call): FunctionLookback | undefined {
   const { name } = call;
   const one = { before: 1, looksAhead: false, isEndless: false };
   if (name === "integral") return { ...one, looksAhead: true };
@@ -31,6 +31,6 @@ export function lookbackOf(call: Call): FunctionLookback | undefined {
   });
   if (name === "moving_average") return { ...one, before: size - 1 };
   if (name === "cumulative_sum") return { ...one, before: 0, isEndless: true };
-  if (!isIndicator(name)) return one;
+  if (!isTechnicalIndicator(name)) return one;
   return { ...one, before: Math.max(size * WARM_PERIODS, hold), isEndless: true };
 }

@@ -6,7 +6,7 @@
  */
 import type { Call } from "../ast.ts";
 import { histogramBinColumn } from "./histogram.ts";
-import { indicatorNames } from "./technical-analysis.ts";
+import { technicalIndicatorNames } from "./technical-analysis.ts";
 
 export interface FunctionTraits {
   /** The result type. "argument" means the type of the first argument. */
@@ -38,7 +38,7 @@ const histogram = { ...aggregate, type: "integer", returnsRows: true } as const;
 const top = { ...selector, accepts: "numbers", returnsRows: true } as const;
 const holtWinters = { ...numeric, type: "float", nameInErrors: "elapsed" } as const;
 
-const facts: ReadonlyMap<string, FunctionTraits> = new Map<string, FunctionTraits>([
+const traitsByName: ReadonlyMap<string, FunctionTraits> = new Map<string, FunctionTraits>([
   ["count", { ...aggregate, type: "integer", accepts: "anything", isOrderless: true }],
   ["sum", { ...aggregate, type: "argument", isOrderless: true }],
   ["mean", { ...aggregate, isOrderless: true }],
@@ -71,21 +71,21 @@ const facts: ReadonlyMap<string, FunctionTraits> = new Map<string, FunctionTrait
   ["elapsed", { ...comparing, type: "integer", accepts: "anything" }],
   ["holt_winters", holtWinters],
   ["holt_winters_with_fit", holtWinters],
-  ...indicatorNames.map((name): [string, FunctionTraits] => [
+  ...technicalIndicatorNames.map((name): [string, FunctionTraits] => [
     name,
     { ...comparing, type: "float" },
   ]),
 ]);
 
 /** The default properties of a function that is not in the table. */
-const unknown: FunctionTraits = comparing;
+const defaultTraits: FunctionTraits = comparing;
 
 export function functionTraitsOf({ name }: Pick<Call, "name">): FunctionTraits {
-  return facts.get(name) ?? unknown;
+  return traitsByName.get(name) ?? defaultTraits;
 }
 
 /** The names of the functions that queries can call. */
-export const functionNames: readonly string[] = [...facts.keys()].filter((name) => {
+export const functionNames: readonly string[] = [...traitsByName.keys()].filter((name) => {
   return name !== histogramBinColumn;
 });
 

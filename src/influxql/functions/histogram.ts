@@ -2,7 +2,7 @@
  * Computes the bins of histogram(field, step [, start [, stop]]). Bins are `step` wide and aligned
  * to `start` (or 0). Only values from `start` up to, but excluding, `stop` are counted.
  */
-export interface BinOptions {
+export interface HistogramBinOptions {
   /** The width of a bin, which must be positive. */
   readonly step: number;
   readonly start?: number | undefined;
@@ -15,18 +15,18 @@ export const histogramBinColumn = "bucket_start";
 /** Returns the lower bound of a value's bin, or undefined if the value is out of range. */
 export function histogramBinStart(
   value: number,
-  { step, start, stop }: BinOptions,
+  { step, start, stop }: HistogramBinOptions,
 ): number | undefined {
   if (start !== undefined && value < start) return undefined;
   if (stop !== undefined && value >= stop) return undefined;
   const origin = start ?? 0;
   const bin = Math.floor((value - origin) / step);
   // Rounding makes a quotient such as 0.3 / 0.1 slightly too small, so check the next bin too.
-  const next = plain(origin + (bin + 1) * step);
-  return next <= value ? next : plain(origin + bin * step);
+  const next = roundFloatNoise(origin + (bin + 1) * step);
+  return next <= value ? next : roundFloatNoise(origin + bin * step);
 }
 
 /** Removes floating-point noise, turning 0.30000000000000004 into 0.3. */
-function plain(value: number): number {
+function roundFloatNoise(value: number): number {
   return Number.isInteger(value) ? value : Number(value.toPrecision(15));
 }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runPoints } from "../../../test/support/run-points.ts";
 import type { TestPoint } from "../../../test/support/run-points.ts";
-import { makeHoltWinters } from "./holt-winters.ts";
+import { makeHoltWintersTransform } from "./holt-winters.ts";
 
 test("holt_winters predicts a straight line", () => {
   const points = Array.from({ length: 8 }, (_, i): TestPoint => [BigInt(i) * 10n, 10 + i]);
   const options = { count: 2, season: 0, intervalNs: 10n, withFit: false };
-  const predicted = runPoints(makeHoltWinters(options), points);
+  const predicted = runPoints(makeHoltWintersTransform(options), points);
   assert.deepEqual(
     predicted.map(([time]) => time),
     [80n, 90n],
@@ -18,7 +18,7 @@ test("holt_winters predicts a straight line", () => {
 test("holt_winters_with_fit also returns the fitted values, starting at the first point", () => {
   const points = Array.from({ length: 8 }, (_, i): TestPoint => [BigInt(i) * 10n, 5 + (i % 2)]);
   const options = { count: 2, season: 2, intervalNs: 10n, withFit: true };
-  const fitted = runPoints(makeHoltWinters(options), points);
+  const fitted = runPoints(makeHoltWintersTransform(options), points);
   assert.deepEqual(
     fitted.map(([time]) => time),
     Array.from({ length: 10 }, (_, i) => BigInt(i) * 10n),
@@ -33,6 +33,9 @@ test("holt_winters returns nothing for fewer than two points or less than one se
     [10n, 2],
     [20n, 3],
   ];
-  assert.deepEqual(runPoints(makeHoltWinters(options), points), []);
-  assert.deepEqual(runPoints(makeHoltWinters({ ...options, season: 0 }), points.slice(1, 2)), []);
+  assert.deepEqual(runPoints(makeHoltWintersTransform(options), points), []);
+  assert.deepEqual(
+    runPoints(makeHoltWintersTransform({ ...options, season: 0 }), points.slice(1, 2)),
+    [],
+  );
 });

@@ -7,8 +7,8 @@
  * Points are aligned to multiples of `intervalNs`. Gaps are NaN and do not contribute to the error.
  */
 import type { PausableWork } from "../select/plan/pacer.ts";
-import type { FieldValue, PointFunction } from "./point-function.ts";
-import { floatOf } from "./point-function.ts";
+import type { FieldValue, PointStreamTransform } from "./point-function.ts";
+import { fieldValueToFloat } from "./point-function.ts";
 import { minimize } from "./nelder-mead.ts";
 
 export interface HoltWintersOptions {
@@ -30,13 +30,13 @@ const LEVEL = 4;
 const TREND = 5;
 const SEASONS = 6;
 
-export function makeHoltWinters(options: HoltWintersOptions): PointFunction {
+export function makeHoltWintersTransform(options: HoltWintersOptions): PointStreamTransform {
   const times: bigint[] = [];
   const values: number[] = [];
   return {
     push(time, value: FieldValue) {
       times.push(time);
-      values.push(floatOf(value));
+      values.push(fieldValueToFloat(value));
     },
     *end(emit) {
       const first = times[0];
@@ -59,8 +59,8 @@ export function makeHoltWinters(options: HoltWintersOptions): PointFunction {
 
 /** Divides a time by the interval, rounding halves down. */
 function gridIndex(time: bigint, interval: bigint): bigint {
-  const place = time / interval;
-  return time % interval > interval / 2n ? place + 1n : place;
+  const gridPosition = time / interval;
+  return time % interval > interval / 2n ? gridPosition + 1n : gridPosition;
 }
 
 /** Aligns the values to the interval grid, with NaN in gaps. The first value in each cell wins. */
@@ -68,9 +68,9 @@ function onGrid(times: readonly bigint[], values: readonly number[], interval: b
   const known: number[] = [];
   let start: bigint | undefined;
   for (const [i, time] of times.entries()) {
-    const place = gridIndex(time, interval);
-    start ??= place;
-    const at = Number(place - start);
+    const gridPosition = gridIndex(time, interval);
+    start ??= gridPosition;
+    const at = Number(gridPosition - start);
     if (at < known.length) continue;
     while (known.length < at) known.push(NaN);
     known.push(values[i] ?? NaN);

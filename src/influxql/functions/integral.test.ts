@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runPoints } from "../../../test/support/run-points.ts";
 import type { TestPoint } from "../../../test/support/run-points.ts";
-import { makeIntegral } from "./integral.ts";
+import { makeIntegralTransform } from "./integral.ts";
 
 test("integral splits the area at window boundaries", () => {
   const windowOf = (time: bigint) => {
@@ -15,7 +15,7 @@ test("integral splits the area at window boundaries", () => {
     [5n, 10],
     [15n, 10],
   ];
-  assert.deepEqual(runPoints(makeIntegral(options), points), [
+  assert.deepEqual(runPoints(makeIntegralTransform(options), points), [
     [0n, 75],
     [10n, 50],
   ]);
@@ -29,6 +29,6 @@ test("integral without windows returns one area; the later of two tied points is
     [10n, 6],
     [20n, 6],
   ];
-  assert.deepEqual(runPoints(makeIntegral(options), points), [[7n, (4 + 99) / 2 + 6]]);
-  assert.deepEqual(runPoints(makeIntegral(options), []), []);
+  assert.deepEqual(runPoints(makeIntegralTransform(options), points), [[7n, (4 + 99) / 2 + 6]]);
+  assert.deepEqual(runPoints(makeIntegralTransform(options), []), []);
 });

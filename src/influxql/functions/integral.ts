@@ -2,8 +2,8 @@
  * Implements integral(): the area under the line through the points, by the trapezoidal rule. With
  * GROUP BY time, the line is split at window boundaries and each window gets its own area.
  */
-import type { EmitPoint, FieldValue, PointFunction } from "./point-function.ts";
-import { floatOf } from "./point-function.ts";
+import type { PointEmitter, FieldValue, PointStreamTransform } from "./point-function.ts";
+import { fieldValueToFloat } from "./point-function.ts";
 
 export interface IntegralWindow {
   readonly start: bigint;
@@ -25,11 +25,11 @@ interface Point {
   value: number;
 }
 
-export function makeIntegral(options: IntegralOptions): PointFunction {
+export function makeIntegralTransform(options: IntegralOptions): PointStreamTransform {
   return new Integral(options);
 }
 
-class Integral implements PointFunction {
+class Integral implements PointStreamTransform {
   readonly #options: IntegralOptions;
   #before: Point | undefined;
   #sum = 0;
@@ -42,8 +42,8 @@ class Integral implements PointFunction {
     this.#windowFrom = options.stamp;
   }
 
-  push(time: bigint, fieldValue: FieldValue, emit: EmitPoint): void {
-    const value = floatOf(fieldValue);
+  push(time: bigint, fieldValue: FieldValue, emit: PointEmitter): void {
+    const value = fieldValueToFloat(fieldValue);
     const before = this.#before;
     if (before === undefined) {
       this.#before = { time, value };
@@ -64,7 +64,7 @@ class Integral implements PointFunction {
     this.#before = { time, value };
   }
 
-  end(emit: EmitPoint): void {
+  end(emit: PointEmitter): void {
     const before = this.#before;
     if (before === undefined) return;
     const hasWindows = this.#options.windowOf !== undefined;

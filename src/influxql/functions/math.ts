@@ -46,7 +46,7 @@ export function preservesIntegerType(name: string): boolean {
 }
 
 /** Evaluates a math function. Returns null if an argument is not a number. */
-export function computeMath(
+export function evaluateMathFunction(
   name: string,
   args: readonly (FieldValue | null | undefined)[],
   isInteger: boolean,

@@ -36,7 +36,7 @@ export function* median(values: readonly FieldValue[]): PausableWork<number | un
  * in its sort order, a value displaces the current winner unless its first point is later than the
  * winner's last. For booleans, true wins a tie.
  */
-export function* mode(
+export function* mostFrequentValue(
   values: readonly FieldValue[],
   isLater: (a: number, b: number) => boolean,
 ): PausableWork<FieldValue | undefined> {
@@ -44,22 +44,22 @@ export function* mode(
     const trues = values.filter((value) => value === true).length;
     return trues * 2 >= values.length;
   }
-  const places = yield* inValueOrder(values);
+  const indexes = yield* inValueOrder(values);
   yield;
-  let best = places[0];
+  let best = indexes[0];
   let most = 0;
-  let first = places[0] ?? 0;
+  let first = indexes[0] ?? 0;
   let count = 0;
-  for (const place of places) {
-    if (values[place] !== values[first]) {
-      first = place;
+  for (const index of indexes) {
+    if (values[index] !== values[first]) {
+      first = index;
       count = 1;
       continue;
     }
     count += 1;
     if (best === undefined || most > count || (most === count && isLater(first, best))) continue;
     most = count;
-    best = place;
+    best = index;
   }
   return best === undefined ? undefined : values[best];
 }
@@ -98,36 +98,36 @@ export function* percentileIndex(
 ): PausableWork<number> {
   const rank = percentileRank(values.length, percent);
   if (rank === -1) return -1;
-  const places = yield* inValueOrder(values);
-  return places[rank] ?? -1;
+  const indexes = yield* inValueOrder(values);
+  return indexes[rank] ?? -1;
 }
 
 /** Returns the index of the first occurrence of each distinct value, in input order. */
-export function* distinctIndexes(values: readonly FieldValue[]): PausableWork<number[]> {
+export function* firstOccurrenceIndexes(values: readonly FieldValue[]): PausableWork<number[]> {
   const seen = new Set<FieldValue>();
-  const places: number[] = [];
+  const indexes: number[] = [];
   for (const [place, value] of values.entries()) {
     if (place % STEP === 0) yield;
     if (seen.has(value)) continue;
     seen.add(value);
-    places.push(place);
+    indexes.push(place);
   }
-  return places;
+  return indexes;
 }
 
 /** Copies the values into a Float64Array. Returns undefined if any of them is not a number. */
 function numbersOf(values: readonly FieldValue[]): Float64Array | undefined {
   const numbers = new Float64Array(values.length);
-  for (let place = 0; place < values.length; place++) {
-    const value = values[place];
+  for (let index = 0; index < values.length; index++) {
+    const value = values[index];
     if (typeof value !== "number") return undefined;
-    numbers[place] = value;
+    numbers[index] = value;
   }
   return numbers;
 }
 
 export function sequentialIndexes({ length }: { readonly length: number }): Uint32Array {
-  const places = new Uint32Array(length);
-  for (let place = 0; place < length; place++) places[place] = place;
-  return places;
+  const indexes = new Uint32Array(length);
+  for (let index = 0; index < length; index++) indexes[index] = index;
+  return indexes;
 }

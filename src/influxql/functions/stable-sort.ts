@@ -11,16 +11,16 @@ type Compare = (a: number, b: number) => number;
 
 /** Sorts an array of indexes with `compare`. The sort is stable. */
 export function* stableSortIndexes(
-  places: Uint32Array,
+  indexes: Uint32Array,
   compare: Compare,
 ): PausableWork<Uint32Array> {
-  const { length } = places;
+  const { length } = indexes;
   for (let from = 0; from < length; from += RUN_LENGTH) {
-    places.subarray(from, from + RUN_LENGTH).sort(compare);
+    indexes.subarray(from, from + RUN_LENGTH).sort(compare);
     yield;
   }
-  let source = places;
-  let target = length > RUN_LENGTH ? new Uint32Array(length) : places;
+  let source = indexes;
+  let target = length > RUN_LENGTH ? new Uint32Array(length) : indexes;
   for (let width = RUN_LENGTH; width < length; width *= 2) {
     for (let from = 0; from < length; from += 2 * width) {
       yield* merge(source, target, { from, width, compare });
@@ -38,16 +38,16 @@ function* merge(
 ): PausableWork<void> {
   const middle = Math.min(from + width, source.length);
   const end = Math.min(middle + width, source.length);
-  const place = (at: number): number => source[at] as number;
-  if (middle === end || compare(place(middle - 1), place(middle)) <= 0) {
+  const indexAt = (at: number): number => source[at] as number;
+  if (middle === end || compare(indexAt(middle - 1), indexAt(middle)) <= 0) {
     target.set(source.subarray(from, end), from);
     return;
   }
   let left = from;
   let right = middle;
   for (let at = from; at < end; at++) {
-    const isLeft = right === end || (left < middle && compare(place(left), place(right)) <= 0);
-    target[at] = isLeft ? place(left++) : place(right++);
+    const isLeft = right === end || (left < middle && compare(indexAt(left), indexAt(right)) <= 0);
+    target[at] = isLeft ? indexAt(left++) : indexAt(right++);
     if (at % MERGED_PER_STEP === 0) yield;
   }
 }

@@ -7,8 +7,8 @@
  * `hold` of -1 drops as many as the indicator needs to warm up. During its warm-up, an exponential
  * average uses either a growing period ("exponential") or the plain mean ("simple").
  */
-import type { PointFunction } from "./point-function.ts";
-import { floatOf } from "./point-function.ts";
+import type { PointStreamTransform } from "./point-function.ts";
+import { fieldValueToFloat } from "./point-function.ts";
 
 export type IndicatorWarmUpMode = "exponential" | "simple" | "none";
 
@@ -25,7 +25,7 @@ interface Indicator {
 }
 
 /** An exponential moving average over about `period` samples. */
-class Average {
+class ExponentialMovingAverage {
   readonly period: number;
   readonly isExponential: boolean;
   readonly #alpha: number;
@@ -58,13 +58,16 @@ class Average {
   }
 }
 
-function makeAverages(options: IndicatorOptions, count: number): Average[] {
+function makeAverages(options: IndicatorOptions, count: number): ExponentialMovingAverage[] {
   const isExponential = options.warmUp === "exponential";
-  return Array.from({ length: count }, () => new Average(options.period, isExponential));
+  return Array.from(
+    { length: count },
+    () => new ExponentialMovingAverage(options.period, isExponential),
+  );
 }
 
 function exponentialAverage(options: IndicatorOptions): Indicator {
-  const average = new Average(options.period, options.warmUp === "exponential");
+  const average = new ExponentialMovingAverage(options.period, options.warmUp === "exponential");
   return { warmCount: options.period - 1, add: (value) => average.add(value) };
 }
 
@@ -119,8 +122,8 @@ function tripleDerivative(options: IndicatorOptions): Indicator {
 function risesAndFalls(options: IndicatorOptions, rate: (up: number, down: number) => number) {
   const { period } = options;
   const isExponential = options.warmUp === "exponential";
-  const ups = new Average(period + 1, isExponential, 1 / period);
-  const downs = new Average(period + 1, isExponential, 1 / period);
+  const ups = new ExponentialMovingAverage(period + 1, isExponential, 1 / period);
+  const downs = new ExponentialMovingAverage(period + 1, isExponential, 1 / period);
   let last = 0;
   return {
     warmCount: period,
@@ -159,9 +162,9 @@ function plainMomentum(options: IndicatorOptions): Indicator {
       if (change > 0) up += change;
       else down -= change;
       const result = up !== 0 || down !== 0 ? 100 * ((up - down) / (up + down)) : 0;
-      const gone = changes[oldest] ?? 0;
-      if (gone > 0) up -= gone;
-      else down += gone;
+      const evicted = changes[oldest] ?? 0;
+      if (evicted > 0) up -= evicted;
+      else down += evicted;
       prices[oldest] = value;
       changes[oldest] = change;
       newest = oldest;
@@ -223,9 +226,9 @@ const indicators: Readonly<Record<string, (options: IndicatorOptions) => Indicat
     options.warmUp === "none" ? plainMomentum(options) : smoothMomentum(options),
 };
 
-export const indicatorNames: readonly string[] = Object.keys(indicators);
+export const technicalIndicatorNames: readonly string[] = Object.keys(indicators);
 
-export function isIndicator(name: string): boolean {
+export function isTechnicalIndicator(name: string): boolean {
   return Object.hasOwn(indicators, name);
 }
 
@@ -236,15 +239,18 @@ const skipsInfinite: ReadonlySet<string> = new Set([
   "kaufmans_adaptive_moving_average",
 ]);
 
-/** Creates the point function for an indicator. `name` must satisfy isIndicator(). */
-export function makeIndicator(name: string, options: IndicatorOptions): PointFunction {
+/** Creates the point function for an indicator. `name` must satisfy isTechnicalIndicator(). */
+export function makeTechnicalIndicator(
+  name: string,
+  options: IndicatorOptions,
+): PointStreamTransform {
   const indicator = indicators[name]?.(options);
   if (indicator === undefined) throw new RangeError(`No indicator is called ${name}`);
   const hold = options.hold === -1 ? indicator.warmCount : options.hold;
   let count = 0;
   return {
     push(time, value, emit) {
-      const result = indicator.add(floatOf(value));
+      const result = indicator.add(fieldValueToFloat(value));
       count += 1;
       if (count <= hold) return;
       if (skipsInfinite.has(name) && Math.abs(result) === Infinity) return;

@@ -6,8 +6,8 @@
 import { maxBigInt, minBigInt } from "../../base/bigints.ts";
 import { QueryError } from "../select/compile/query-error.ts";
 import type { IntegralOptions } from "./integral.ts";
-import type { EmitPoint, FieldValue, PointFunction } from "./point-function.ts";
-import { floatOf } from "./point-function.ts";
+import type { PointEmitter, FieldValue, PointStreamTransform } from "./point-function.ts";
+import { fieldValueToFloat } from "./point-function.ts";
 
 export interface TimeWeightedOptions extends IntegralOptions {
   readonly isMean: boolean;
@@ -32,7 +32,7 @@ interface OpenWindow {
   value: number;
 }
 
-export class TimeWeightedFunction implements PointFunction {
+export class TimeWeightedTransform implements PointStreamTransform {
   readonly #options: TimeWeightedOptions;
   readonly #start: bigint;
   readonly #end: bigint;
@@ -49,16 +49,16 @@ export class TimeWeightedFunction implements PointFunction {
     this.#end = (to + 1n) % 1000n === 0n ? to + 1n : to;
   }
 
-  push(time: bigint, fieldValue: FieldValue, emit: EmitPoint): void {
+  push(time: bigint, fieldValue: FieldValue, emit: PointEmitter): void {
     const before = this.#before;
-    const point = { time, value: floatOf(fieldValue) };
+    const point = { time, value: fieldValueToFloat(fieldValue) };
     this.#before = point;
     if (before !== undefined) this.#addLine(before, point, emit);
     const { from, to } = this.#options;
     if (time >= from && time <= to) this.#enter(time, emit).value = point.value;
   }
 
-  end(emit: EmitPoint): void {
+  end(emit: PointEmitter): void {
     const open = this.#open;
     if (open === undefined) return;
     const { isMean, unitNs, windowOf } = this.#options;
@@ -67,7 +67,7 @@ export class TimeWeightedFunction implements PointFunction {
     else if (duration > 0n || windowOf === undefined) emit(stamp, area / Number(unitNs));
   }
 
-  #addLine(before: Point, point: Point, emit: EmitPoint): void {
+  #addLine(before: Point, point: Point, emit: PointEmitter): void {
     const { isAscending, windowOf } = this.#options;
     const [early, late] = isAscending ? [before, point] : [point, before];
     const valueAt = (time: bigint): number => {
@@ -92,7 +92,7 @@ export class TimeWeightedFunction implements PointFunction {
   /**
    * Returns the window that contains `time`. If that is a new window, the previous one is emitted.
    */
-  #enter(time: bigint, emit: EmitPoint): OpenWindow {
+  #enter(time: bigint, emit: PointEmitter): OpenWindow {
     const { windowOf, windowsMax } = this.#options;
     const stamp = windowOf?.(time).start ?? this.#options.stamp;
     if (this.#open?.stamp === stamp) return this.#open;

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { runPoints } from "../../../test/support/run-points.ts";
 import type { TestPoint } from "../../../test/support/run-points.ts";
 import {
-  makeCumulativeSum,
-  makeDerivative,
-  makeDifference,
-  makeElapsed,
-  makeMovingAverage,
+  makeCumulativeSumTransform,
+  makeDerivativeTransform,
+  makeDifferenceTransform,
+  makeElapsedTransform,
+  makeMovingAverageTransform,
 } from "./transformations.ts";
 
 test("derivative skips points with equal times and scales to its unit", () => {
@@ -23,11 +23,11 @@ test("derivative skips points with equal times and scales to its unit", () => {
     [20n, 5],
     [40n, 3],
   ];
-  assert.deepEqual(runPoints(makeDerivative(options), points), [
+  assert.deepEqual(runPoints(makeDerivativeTransform(options), points), [
     [20n, 2],
     [40n, -1],
   ]);
-  const rising = makeDerivative({ ...options, isNonNegative: true });
+  const rising = makeDerivativeTransform({ ...options, isNonNegative: true });
   assert.deepEqual(runPoints(rising, points), [[20n, 2]]);
 });
 
@@ -38,21 +38,21 @@ test("difference, cumulative_sum, moving_average and elapsed", () => {
     [25n, 5],
   ];
   const options = { isNonNegative: false, isInteger: true };
-  assert.deepEqual(runPoints(makeDifference(options), points), [
+  assert.deepEqual(runPoints(makeDifferenceTransform(options), points), [
     [10n, 2],
     [25n, -1],
   ]);
-  const steps = makeDifference({ ...options, isNonNegative: true });
+  const steps = makeDifferenceTransform({ ...options, isNonNegative: true });
   assert.deepEqual(runPoints(steps, points), [[10n, 2]]);
   assert.deepEqual(
-    runPoints(makeCumulativeSum(true), points).map(([, value]) => value),
+    runPoints(makeCumulativeSumTransform(true), points).map(([, value]) => value),
     [4, 10, 15],
   );
-  assert.deepEqual(runPoints(makeMovingAverage({ size: 2, isInteger: true }), points), [
+  assert.deepEqual(runPoints(makeMovingAverageTransform({ size: 2, isInteger: true }), points), [
     [10n, 5],
     [25n, 5.5],
   ]);
-  assert.deepEqual(runPoints(makeElapsed(4n), points), [
+  assert.deepEqual(runPoints(makeElapsedTransform(4n), points), [
     [10n, 2],
     [25n, 3],
   ]);

@@ -7,8 +7,8 @@
  * descending order, derivative negates the elapsed time, but elapsed does not.
  */
 import { addInt, toNumberIfSafe, subtractInt, wrapToUint64 } from "./int64.ts";
-import type { FieldValue, PointFunction } from "./point-function.ts";
-import { floatOf, intOf } from "./point-function.ts";
+import type { FieldValue, PointStreamTransform } from "./point-function.ts";
+import { fieldValueToFloat, fieldValueAsInt } from "./point-function.ts";
 
 export interface DerivativeOptions extends DifferenceOptions {
   /** The result is the change per this many nanoseconds. */
@@ -16,7 +16,7 @@ export interface DerivativeOptions extends DifferenceOptions {
   readonly isAscending: boolean;
 }
 
-export function makeDerivative(options: DerivativeOptions): PointFunction {
+export function makeDerivativeTransform(options: DerivativeOptions): PointStreamTransform {
   const unit = Number(options.unitNs);
   let before: { time: bigint; value: FieldValue } | undefined;
   return {
@@ -41,7 +41,7 @@ export interface DifferenceOptions {
   readonly isUnsigned?: boolean;
 }
 
-export function makeDifference(options: DifferenceOptions): PointFunction {
+export function makeDifferenceTransform(options: DifferenceOptions): PointStreamTransform {
   let before: { time: bigint; value: FieldValue } | undefined;
   return {
     push(time, value, emit) {
@@ -59,14 +59,21 @@ export function makeDifference(options: DifferenceOptions): PointFunction {
 /** Returns `to` minus `from`. For unsigned integers, the result is exact and may be negative. */
 function changeOf(to: FieldValue, from: FieldValue, options: DifferenceOptions): number | bigint {
   if (options.isUnsigned === true) return toNumberIfSafe(BigInt(to) - BigInt(from));
-  return options.isInteger ? subtractInt(intOf(to), intOf(from)) : floatOf(to) - floatOf(from);
+  return options.isInteger
+    ? subtractInt(fieldValueAsInt(to), fieldValueAsInt(from))
+    : fieldValueToFloat(to) - fieldValueToFloat(from);
 }
 
-export function makeCumulativeSum(isInteger: boolean, isUnsigned = false): PointFunction {
+export function makeCumulativeSumTransform(
+  isInteger: boolean,
+  isUnsigned = false,
+): PointStreamTransform {
   let sum: number | bigint = 0;
   return {
     push(time, value, emit) {
-      sum = isInteger ? addInt(sum, intOf(value)) : Number(sum) + floatOf(value);
+      sum = isInteger
+        ? addInt(sum, fieldValueAsInt(value))
+        : Number(sum) + fieldValueToFloat(value);
       emit(time, isUnsigned ? wrapToUint64(sum) : sum);
     },
   };
@@ -79,33 +86,39 @@ export interface MovingAverageOptions {
   readonly isUnsigned?: boolean;
 }
 
-export function makeMovingAverage(options: MovingAverageOptions): PointFunction {
+export function makeMovingAverageTransform(options: MovingAverageOptions): PointStreamTransform {
   const { size, isInteger, isUnsigned = false } = options;
   const window: FieldValue[] = [];
-  let place = 0;
+  let position = 0;
   let sum: number | bigint = 0;
   const add = (value: FieldValue): void => {
     if (isUnsigned) sum = BigInt(sum) + BigInt(value);
-    else sum = isInteger ? addInt(sum, intOf(value)) : Number(sum) + floatOf(value);
+    else
+      sum = isInteger
+        ? addInt(sum, fieldValueAsInt(value))
+        : Number(sum) + fieldValueToFloat(value);
   };
   const remove = (value: FieldValue): void => {
     if (isUnsigned) sum = BigInt(sum) - BigInt(value);
-    else sum = isInteger ? subtractInt(sum, intOf(value)) : Number(sum) - floatOf(value);
+    else
+      sum = isInteger
+        ? subtractInt(sum, fieldValueAsInt(value))
+        : Number(sum) - fieldValueToFloat(value);
   };
   return {
     push(time, value, emit) {
-      const oldest = window.length === size ? window[place] : undefined;
+      const oldest = window.length === size ? window[position] : undefined;
       if (oldest !== undefined) remove(oldest);
-      window[place] = value;
+      window[position] = value;
       add(value);
-      place = (place + 1) % size;
+      position = (position + 1) % size;
       if (window.length === size) emit(time, Number(sum) / size);
     },
   };
 }
 
 /** Creates elapsed(), which emits the time since the previous point in whole units of `unitNs`. */
-export function makeElapsed(unitNs: bigint): PointFunction {
+export function makeElapsedTransform(unitNs: bigint): PointStreamTransform {
   let before: bigint | undefined;
   return {
     push(time, _value, emit) {

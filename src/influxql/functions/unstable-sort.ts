@@ -25,10 +25,10 @@ const PAUSE_MIN = 4096;
 
 /** Returns the indexes of `count` elements in sorted order. `isLess` takes the original indexes. */
 export function* unstableSortIndexes(count: number, isLess: IsLess): PausableWork<Uint32Array> {
-  const places = Uint32Array.from({ length: count }, (_, place) => place);
-  const sorter = new Sorter(places, isLess);
+  const indexes = Uint32Array.from({ length: count }, (_, index) => index);
+  const sorter = new Sorter(indexes, isLess);
   yield* sorter.sort(0, count, 32 - Math.clz32(count));
-  return places;
+  return indexes;
 }
 
 class Sorter {
@@ -36,8 +36,8 @@ class Sorter {
   readonly #isLessOf: IsLess;
   #swaps = 0;
 
-  constructor(places: Uint32Array, isLess: IsLess) {
-    this.#indexes = places;
+  constructor(indexes: Uint32Array, isLess: IsLess) {
+    this.#indexes = indexes;
     this.#isLessOf = isLess;
   }
 
@@ -86,10 +86,10 @@ class Sorter {
   }
 
   #swap(a: number, b: number): void {
-    const places = this.#indexes;
-    const place = places[a] as number;
-    places[a] = places[b] as number;
-    places[b] = place;
+    const indexes = this.#indexes;
+    const index = indexes[a] as number;
+    indexes[a] = indexes[b] as number;
+    indexes[b] = index;
   }
 
   #insert(a: number, b: number): void {
@@ -145,13 +145,13 @@ class Sorter {
   #choosePivot(a: number, b: number): number {
     const quarter = (b - a) >> 2;
     this.#swaps = 0;
-    let places = [a + quarter, a + quarter * 2, a + quarter * 3] as const;
+    let indexes = [a + quarter, a + quarter * 2, a + quarter * 3] as const;
     if (b - a >= NINTHER_MIN) {
-      const [one, two, three] = places;
+      const [one, two, three] = indexes;
       const around = (at: number): number => this.#median(at - 1, at, at + 1);
-      places = [around(one), around(two), around(three)];
+      indexes = [around(one), around(two), around(three)];
     }
-    return this.#median(...places);
+    return this.#median(...indexes);
   }
 
   #median(a: number, b: number, c: number): number {

@@ -10,12 +10,12 @@ import {
 } from "../../engine/common/shape.ts";
 import { checkDelay } from "../../engine/events/check-delay.ts";
 import type { Workflow, WorkflowOptions } from "../../engine/library/workflows-api.ts";
-import { schemaShape } from "../job-arguments.ts";
+import { standardSchemaShape } from "../job-arguments.ts";
 import type { Flow } from "./flow-api.ts";
 import { checkWorkflowName } from "./run-record.ts";
 
 const workflowOptions = objectWithFields<WorkflowOptions<unknown>>({
-  schema: schemaShape,
+  schema: standardSchemaShape,
   retentionMs: optional(numberShape),
 });
 

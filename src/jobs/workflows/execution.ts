@@ -14,14 +14,14 @@ import type { DatabaseClock } from "../../engine/library/database-api.ts";
 import { INDEFINITE_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
 import { afterPromises } from "../../ports/machine-time.ts";
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
-import { resolveAll, andThen } from "../job-store.ts";
+import { resolveAwaitables, chainAwaitable } from "../job-store.ts";
 import { fromJson } from "../json-values.ts";
 import type { Flow } from "./flow-api.ts";
-import type { FlowHost, StepPlan } from "./flow.ts";
-import { createFlow } from "./flow.ts";
+import type { FlowDependencies, StepRequest } from "./flow.ts";
+import { createFlowApi } from "./flow.ts";
 import type { RunHistory } from "./run-history.ts";
-import type { RunRef, StepRecord } from "./run-record.ts";
-import { historyLimits, createResumeEvent, formatRunLabel } from "./run-record.ts";
+import type { WorkflowRunRef, StepRecord } from "./run-record.ts";
+import { runHistoryLimits, createResumeEvent, formatRunLabel } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 import { StepRunner } from "./step-runner.ts";
 
@@ -84,8 +84,8 @@ export class WorkflowExecution {
     call: (flow: Flow) => Promise<string | undefined>,
   ): Promise<WorkflowRunOutcome | undefined> {
     const { signal } = this.#parts.event;
-    const request: FlowHost["request"] = (planOf) => this.#request(planOf);
-    call(createFlow(this.#history.run, { now: this.#now, request })).then(
+    const request: FlowDependencies["request"] = (planOf) => this.#request(planOf);
+    call(createFlowApi(this.#history.run, { now: this.#now, request })).then(
       (result) => this.#end({ result }),
       (error: unknown) => this.#end({ error }),
     );
@@ -117,7 +117,7 @@ export class WorkflowExecution {
     }
   }
 
-  #request<T>(planOf: () => StepPlan): Promise<T> {
+  #request<T>(planOf: () => StepRequest): Promise<T> {
     const promise = new Promise<T>((resolve, reject) => {
       const { inTransaction } = this.#runner;
       if (inTransaction !== undefined) {
@@ -141,15 +141,15 @@ export class WorkflowExecution {
   }
 
   /** Returns the index of the step in the history. */
-  #register(plan: StepPlan): number {
+  #register(plan: StepRequest): number {
     const history = this.#history;
     const { name, kind } = plan;
     checkIdFormat("Step name", name);
     if (this.#names.has(name)) throw repeatedName(plan);
     this.#names.add(name);
     const index = history.indexOf(name) ?? history.steps.length;
-    if (index >= historyLimits.steps) {
-      const limit = `A run must have at most ${historyLimits.steps} steps`;
+    if (index >= runHistoryLimits.steps) {
+      const limit = `A run must have at most ${runHistoryLimits.steps} steps`;
       throw new CronosError("TOO_LARGE", `${limit}: continue in a new run, or use a batch`);
     }
     if (index === history.steps.length) {
@@ -216,12 +216,12 @@ export class WorkflowExecution {
       const at = runner.hasEndedWaits
         ? tx.now
         : Math.min(Math.max(runner.nextAt, tx.now), INDEFINITE_DUE_TIME);
-      const changes = resolveAll<unknown>([
+      const changes = resolveAwaitables<unknown>([
         history.write(tx, { state: at > tx.now ? "waiting" : "running" }),
         tx.events.ack(event),
         tx.events.publish(createResumeEvent(history.run, at), { replace: true }),
       ]);
-      return andThen(changes, () => true);
+      return chainAwaitable(changes, () => true);
     };
     if (!runner.awaitsSignalOrChild) return store.write(suspend);
     return store.transact(async (tx) => {
@@ -231,7 +231,7 @@ export class WorkflowExecution {
   }
 }
 
-function warnOfLateStep(run: RunRef, { name }: StepPlan): void {
+function warnOfLateStep(run: WorkflowRunRef, { name }: StepRequest): void {
   const effect = `${formatRunLabel(run)} began to wait before it reached step "${name}"`;
   const cause = "its function awaits a promise that is no step. Move that work into flow.step()";
   process.emitWarning(`${effect}, which does not run now: ${cause}`, "CronosDB");
@@ -241,7 +241,7 @@ function isStepFailure(outcome: WorkflowRunOutcome): boolean {
   return "error" in outcome && outcome.error instanceof StepError;
 }
 
-function newStep(plan: StepPlan, start: Pick<StepRecord, "startedAt" | "after">): StepRecord {
+function newStep(plan: StepRequest, start: Pick<StepRecord, "startedAt" | "after">): StepRecord {
   const step = { name: plan.name, kind: plan.kind, ...start, failures: 0 };
   const isWait = plan.kind === "sleep" || plan.kind === "signal";
   if (isWait) return { ...step, ...plan, state: "waiting" };
@@ -250,7 +250,7 @@ function newStep(plan: StepPlan, start: Pick<StepRecord, "startedAt" | "after">)
   return { ...step, state: "running", child: { workflow, id } };
 }
 
-function repeatedName({ name, kind }: StepPlan): CronosError {
+function repeatedName({ name, kind }: StepRequest): CronosError {
   const unique = `\`${name}-\${i}\``;
   const example = kind === "signal" ? `waitFor(signal, { name: ${unique} })` : unique;
   const text = `Step name "${name}" is used twice in one run: names must be unique`;

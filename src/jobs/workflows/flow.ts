@@ -14,18 +14,18 @@ import { checkDelay } from "../../engine/events/check-delay.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
 import type { Workflow } from "../../engine/library/workflows-api.ts";
-import { retryPolicy } from "../../engine/operations/event-argument-shapes.ts";
+import { retryPolicyShape } from "../../engine/operations/event-argument-shapes.ts";
 import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { workflowShape } from "../job-arguments.ts";
-import type { SchemaCheck } from "../json-values.ts";
-import { toJson } from "../json-values.ts";
+import type { FieldAndSchema } from "../json-values.ts";
+import { toSizeLimitedJson } from "../json-values.ts";
 import type { Flow, StepRun, WaitOptions } from "./flow-api.ts";
 import type { NewWorkflowRun } from "./run-changes.ts";
-import type { RunRef } from "./run-record.ts";
+import type { WorkflowRunRef } from "./run-record.ts";
 
 /** A step as the workflow's code has requested it. */
-export type StepPlan = { readonly name: string } & (
+export type StepRequest = { readonly name: string } & (
   | { readonly kind: "step"; readonly retry: Retry; readonly run: (run: StepRun) => unknown }
   | { readonly kind: "transact"; readonly retry: Retry; run(tx: RemoteTransaction): unknown }
   | { readonly kind: "sleep"; readonly until: number }
@@ -33,10 +33,10 @@ export type StepPlan = { readonly name: string } & (
   | { readonly kind: "child"; readonly child: NewWorkflowRun }
 );
 
-export interface FlowHost {
+export interface FlowDependencies {
   now(): number;
   /** Requests a step. If `planOf` throws, the workflow's code has a mistake and the run fails. */
-  request<T>(planOf: () => StepPlan): Promise<T>;
+  request<T>(planOf: () => StepRequest): Promise<T>;
 }
 
 const waitOptions = objectWithFields<WaitOptions>({
@@ -44,7 +44,7 @@ const waitOptions = objectWithFields<WaitOptions>({
   name: optional(textShape),
 });
 
-export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
+export function createFlowApi(parent: WorkflowRunRef, { now, request }: FlowDependencies): Flow {
   const after = (field: string, ms: number): number => {
     checkDelay(field, ms);
     return now() + ms;
@@ -78,7 +78,11 @@ export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
           workflow: workflow.name,
           id: stepIdempotencyKey(parent, name),
           input:
-            toJson(workflowInputSchemaCheck(workflow).field, input, RESULT_BYTES_MAX) ?? "null",
+            toSizeLimitedJson(
+              workflowInputFieldAndSchema(workflow).field,
+              input,
+              RESULT_BYTES_MAX,
+            ) ?? "null",
           retentionMs: workflow.retentionMs,
           parent,
         };
@@ -88,25 +92,25 @@ export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
   };
 }
 
-export function workflowInputSchemaCheck({
+export function workflowInputFieldAndSchema({
   name,
   schema,
-}: Workflow<unknown, unknown>): SchemaCheck<unknown> {
+}: Workflow<unknown, unknown>): FieldAndSchema<unknown> {
   return { field: `Input of workflow ${name}`, schema };
 }
 
 /**
  * Returns a key that identifies a step within its namespace. It is ASCII, for use in HTTP headers.
  */
-export function stepIdempotencyKey({ workflow, id }: RunRef, step: string): string {
+export function stepIdempotencyKey({ workflow, id }: WorkflowRunRef, step: string): string {
   const key = [workflow, id, step].map(encodeURIComponent).join("/");
   if (key.length <= ID_CHARACTERS_MAX) return key;
   const hash = createHash("sha256").update(key).digest("hex").slice(0, 32);
   return `${key.slice(0, ID_CHARACTERS_MAX - hash.length - 1)}#${hash}`;
 }
 
-function checked(plan: StepPlan & { readonly kind: "step" | "transact" }): StepPlan {
+function checked(plan: StepRequest & { readonly kind: "step" | "transact" }): StepRequest {
   checkShape(functionShape, plan.run, `flow.${plan.kind}() run`);
-  checkShape(retryPolicy, plan.retry, `flow.${plan.kind}() retry`);
+  checkShape(retryPolicyShape, plan.retry, `flow.${plan.kind}() retry`);
   return plan;
 }

@@ -5,26 +5,26 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
-import { resolveAll, andThen } from "../job-store.ts";
+import { resolveAwaitables, chainAwaitable } from "../job-store.ts";
 import {
-  runEndTimes,
+  runFinishAndExpiryTimes,
   failureFieldsToUnset,
-  historyLimits,
+  runHistoryLimits,
   workflowStorageName,
   isRunUnfinished,
   createResumeEvent,
   RUN_RETENTION_MS_DEFAULT,
   formatRunLabel,
 } from "./run-record.ts";
-import type { RunRecord, RunRef, SignalRecord } from "./run-record.ts";
+import type { RunRecord, WorkflowRunRef, SignalRecord } from "./run-record.ts";
 
-export interface NewWorkflowRun extends RunRef {
+export interface NewWorkflowRun extends WorkflowRunRef {
   readonly input: string;
   readonly retentionMs: number | undefined;
-  readonly parent?: RunRef;
+  readonly parent?: WorkflowRunRef;
 }
 
-export function runsBucket(tx: JobTransaction, run: Pick<RunRef, "workflow">) {
+export function workflowRunsBucket(tx: JobTransaction, run: Pick<WorkflowRunRef, "workflow">) {
   return tx.bucket<RunRecord>(workflowStorageName(run));
 }
 
@@ -38,13 +38,17 @@ export function newRunRecord(run: NewWorkflowRun, now: number): Omit<RunRecord, 
 export function startRun(tx: JobTransaction, run: NewWorkflowRun): Awaitable<boolean> {
   const { parent } = run;
   const $setOnInsert = { ...newRunRecord(run, tx.now), ...(parent && { parent }) };
-  const stored = runsBucket(tx, run).updateOne({ _id: run.id }, { $setOnInsert }, { upsert: true });
-  return andThen(stored, ({ matched }) => {
+  const stored = workflowRunsBucket(tx, run).updateOne(
+    { _id: run.id },
+    { $setOnInsert },
+    { upsert: true },
+  );
+  return chainAwaitable(stored, ({ matched }) => {
     if (matched > 0) return false;
     // Bypass the topic's deduplication, because only the run's stored document decides whether the
     // run is new.
     const published: unknown = tx.events.publish(createResumeEvent(run), { replace: true });
-    return andThen(published, () => true);
+    return chainAwaitable(published, () => true);
   });
 }
 
@@ -52,10 +56,10 @@ export function startRun(tx: JobTransaction, run: NewWorkflowRun): Awaitable<boo
  * Starts a child run, replacing any run with its id. A step starts its child only once, so such a
  * run must belong to an expired parent.
  */
-export async function startChild(tx: JobTransaction, child: NewWorkflowRun): Promise<void> {
+export async function startChildRun(tx: JobTransaction, child: NewWorkflowRun): Promise<void> {
   if (await startRun(tx, child)) return;
   await cancelRun(tx, child);
-  await runsBucket(tx, child).deleteOne({ _id: child.id });
+  await workflowRunsBucket(tx, child).deleteOne({ _id: child.id });
   await startRun(tx, child);
 }
 
@@ -63,9 +67,9 @@ export async function startChild(tx: JobTransaction, child: NewWorkflowRun): Pro
  * Notifies the parent and the children that the run has ended. A parent may need its child's
  * history at any time, so the child's retention period begins only when both have ended.
  */
-export function notifyParentAndChildren(
+export function notifyRelatedRunsOfEnd(
   tx: JobTransaction,
-  run: RunRef,
+  run: WorkflowRunRef,
   { parent, steps }: Pick<RunRecord, "parent" | "steps">,
 ): Awaitable<unknown> {
   const children = new Map<string, string[]>();
@@ -73,25 +77,31 @@ export function notifyParentAndChildren(
   const changes = Array.from(children, ([workflow, ids]): unknown => {
     const ended = { _id: { $in: ids }, finishedAt: { $exists: true } };
     const expiresAt = { $add: [new Date(tx.now), "$retentionMs"] };
-    return runsBucket(tx, { workflow }).updateMany(ended, [{ $set: { expiresAt } }]);
+    return workflowRunsBucket(tx, { workflow }).updateMany(ended, [{ $set: { expiresAt } }]);
   });
-  if (parent === undefined) return resolveAll(changes);
-  const found = runsBucket(tx, parent).findOne({ _id: parent.id }, { projection: { state: 1 } });
-  const notified = andThen(found, (record): unknown => {
+  if (parent === undefined) return resolveAwaitables(changes);
+  const found = workflowRunsBucket(tx, parent).findOne(
+    { _id: parent.id },
+    { projection: { state: 1 } },
+  );
+  const notified = chainAwaitable(found, (record): unknown => {
     if (record === undefined || !isRunUnfinished(record)) return undefined;
-    const kept = runsBucket(tx, run).updateOne({ _id: run.id }, { $unset: { expiresAt: "" } });
-    return resolveAll([kept, wakeRun(tx, parent)]);
+    const kept = workflowRunsBucket(tx, run).updateOne(
+      { _id: run.id },
+      { $unset: { expiresAt: "" } },
+    );
+    return resolveAwaitables([kept, wakeRun(tx, parent)]);
   });
-  return resolveAll([...changes, notified]);
+  return resolveAwaitables([...changes, notified]);
 }
 
 export function signalRun(
   tx: JobTransaction,
-  run: RunRef,
+  run: WorkflowRunRef,
   signal: SignalRecord,
 ): Awaitable<boolean> {
-  const runs = runsBucket(tx, run);
-  return andThen(runs.findOne({ _id: run.id }), (record) => {
+  const runs = workflowRunsBucket(tx, run);
+  return chainAwaitable(runs.findOne({ _id: run.id }), (record) => {
     if (record === undefined) throw unknownRun(run);
     if (!isRunUnfinished(record) && record.state !== "failed") return false;
     checkSignals(run, [...record.signals, signal]);
@@ -99,7 +109,7 @@ export function signalRun(
       return step.state === "waiting" && step.signal === signal.name;
     });
     const stored = runs.updateOne({ _id: run.id }, { $push: { signals: signal } });
-    return andThen(resolveAll([stored, isAwaited && wakeRun(tx, run)]), () => true);
+    return chainAwaitable(resolveAwaitables([stored, isAwaited && wakeRun(tx, run)]), () => true);
   });
 }
 
@@ -107,35 +117,35 @@ export function signalRun(
  * Resumes a waiting run. A running run needs no wake-up, because it checks for signals and finished
  * children in the transaction that suspends it.
  */
-function wakeRun(tx: JobTransaction, run: RunRef): Awaitable<unknown> {
+function wakeRun(tx: JobTransaction, run: WorkflowRunRef): Awaitable<unknown> {
   const waiting = { _id: run.id, state: "waiting" } as const;
-  const woken = runsBucket(tx, run).updateOne(waiting, { $set: { state: "running" } });
-  return andThen(woken, ({ matched }): unknown => {
+  const woken = workflowRunsBucket(tx, run).updateOne(waiting, { $set: { state: "running" } });
+  return chainAwaitable(woken, ({ matched }): unknown => {
     // The run's timer may just have fired, so do not replace an event that a worker has taken.
     return matched > 0 && tx.events.publish(createResumeEvent(run), { replace: "unless-running" });
   });
 }
 
-export function cancelRun(tx: JobTransaction, run: RunRef): Awaitable<boolean> {
-  const runs = runsBucket(tx, run);
-  return andThen(runs.findOne({ _id: run.id }), (record) => {
+export function cancelRun(tx: JobTransaction, run: WorkflowRunRef): Awaitable<boolean> {
+  const runs = workflowRunsBucket(tx, run);
+  return chainAwaitable(runs.findOne({ _id: run.id }), (record) => {
     if (record === undefined || !isRunUnfinished(record)) return false;
-    const $set = { state: "cancelled" as const, ...runEndTimes(record, tx.now) };
+    const $set = { state: "cancelled" as const, ...runFinishAndExpiryTimes(record, tx.now) };
     const children = record.steps.flatMap(({ state, child }) => {
       return state === "waiting" && child !== undefined ? [child] : [];
     });
-    const changes = resolveAll<unknown>([
+    const changes = resolveAwaitables<unknown>([
       runs.updateOne({ _id: run.id }, { $set, $inc: { revision: 1 } }),
       tx.events.cancel({ topic: workflowStorageName(run), ids: [run.id] }),
       ...children.map((child) => cancelRun(tx, child)),
-      notifyParentAndChildren(tx, run, record),
+      notifyRelatedRunsOfEnd(tx, run, record),
     ]);
-    return andThen(changes, () => true);
+    return chainAwaitable(changes, () => true);
   });
 }
 
 /** Retries a failed run, or resumes a run whose event an operator has cancelled or purged. */
-export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
+export async function retryRun(store: JobStore, run: WorkflowRunRef): Promise<boolean> {
   const topic = workflowStorageName(run);
   const { events } = store.data();
   const record = await store.data().bucket<RunRecord>(topic).findOne({ _id: run.id });
@@ -149,7 +159,7 @@ export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
   const isChanged = await store.transact(async (tx) => {
     const unchanged = { _id: run.id, revision: record.revision, state: record.state };
     const update = { $set: { state: "running" }, $unset: failureFieldsToUnset } as const;
-    const { matched } = await runsBucket(tx, run).updateOne(unchanged, update);
+    const { matched } = await workflowRunsBucket(tx, run).updateOne(unchanged, update);
     if (matched > 0 && redriven === 0) {
       await tx.events.publish(createResumeEvent(run), { replace: "unless-running" });
     }
@@ -163,13 +173,13 @@ export function zeroIfNotFound(error: unknown): 0 {
   throw error;
 }
 
-function unknownRun(run: RunRef): CronosError {
+function unknownRun(run: WorkflowRunRef): CronosError {
   return new CronosError("NOT_FOUND", `${formatRunLabel(run)} does not exist, or has expired`);
 }
 
-function checkSignals(run: RunRef, signals: readonly SignalRecord[]): void {
+function checkSignals(run: WorkflowRunRef, signals: readonly SignalRecord[]): void {
   const bytes = signals.reduce((sum, { data }) => sum + Buffer.byteLength(data), 0);
-  if (signals.length <= historyLimits.signals && bytes <= historyLimits.bytes) return;
-  const limit = `${historyLimits.signals} signals with ${historyLimits.bytes} bytes in total`;
+  if (signals.length <= runHistoryLimits.signals && bytes <= runHistoryLimits.bytes) return;
+  const limit = `${runHistoryLimits.signals} signals with ${runHistoryLimits.bytes} bytes in total`;
   throw new CronosError("TOO_LARGE", `${formatRunLabel(run)} cannot receive more than ${limit}`);
 }

@@ -9,14 +9,14 @@ import type { JobStore } from "../job-store.ts";
 import { fromJson } from "../json-values.ts";
 import { retryUntilAvailable } from "../until-available.ts";
 import { cancelRun } from "./run-changes.ts";
-import type { RunRecord, RunRef } from "./run-record.ts";
+import type { RunRecord, WorkflowRunRef } from "./run-record.ts";
 import { workflowStorageName, formatRunLabel } from "./run-record.ts";
 
 export class WorkflowRunHandle<Out> extends JobHandle<Out> {
   readonly #store: JobStore;
-  readonly #run: RunRef;
+  readonly #run: WorkflowRunRef;
 
-  constructor(store: JobStore, run: RunRef) {
+  constructor(store: JobStore, run: WorkflowRunRef) {
     super(store, workflowStorageName(run), run.id);
     this.#store = store;
     this.#run = run;

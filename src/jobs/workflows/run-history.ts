@@ -9,10 +9,10 @@ import { must } from "../../base/assert.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
 import type { AnyDocument } from "../../engine/documents/library/document-types.ts";
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
-import { andThen } from "../job-store.ts";
-import type { RunRecord, RunRef, SignalRecord, StepRecord } from "./run-record.ts";
+import { chainAwaitable } from "../job-store.ts";
+import type { RunRecord, WorkflowRunRef, SignalRecord, StepRecord } from "./run-record.ts";
 import {
-  historyLimits,
+  runHistoryLimits,
   workflowStorageName,
   isRunUnfinished,
   formatRunLabel,
@@ -29,7 +29,7 @@ export class RunOwnershipLostError extends Error {
 }
 
 export class RunHistory {
-  readonly run: RunRef;
+  readonly run: WorkflowRunRef;
   /** The document at the time when this worker claimed the run. */
   readonly record: RunRecord;
   readonly steps: StepRecord[];
@@ -43,7 +43,7 @@ export class RunHistory {
   #sequence: number;
   #resultBytes = 0;
 
-  constructor(store: JobStore, run: RunRef, record: RunRecord) {
+  constructor(store: JobStore, run: WorkflowRunRef, record: RunRecord) {
     this.run = run;
     this.record = record;
     this.steps = [...record.steps];
@@ -89,8 +89,8 @@ export class RunHistory {
     // Remove the error of an earlier attempt.
     delete step.error;
     delete step.stack;
-    if (this.#resultBytes + Buffer.byteLength(end.result ?? "") > historyLimits.bytes) {
-      const limit = `${historyLimits.bytes} bytes in total`;
+    if (this.#resultBytes + Buffer.byteLength(end.result ?? "") > runHistoryLimits.bytes) {
+      const limit = `${runHistoryLimits.bytes} bytes in total`;
       throw new PermanentError(`The step results of a run must have at most ${limit}`);
     }
     const state = end.error === undefined ? "done" : "failed";
@@ -115,7 +115,7 @@ export class RunHistory {
     const { createdAt } = this.record;
     const unchanged = { _id: this.run.id, revision: this.#revision, createdAt };
     const runs = source.bucket<AnyDocument>(workflowStorageName(this.run));
-    return andThen(runs.updateOne(unchanged, { $set }), ({ matched }) => {
+    return chainAwaitable(runs.updateOne(unchanged, { $set }), ({ matched }) => {
       if (matched === 0) throw this.#taken();
     });
   }

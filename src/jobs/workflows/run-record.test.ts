@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkWorkflowName, toStoredErrorFields, historyLimits } from "./run-record.ts";
+import { checkWorkflowName, toStoredErrorFields, runHistoryLimits } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 
 test("toStoredErrorFields() truncates a step's error, and keeps the step's own stack", () => {
   const { error, stack = "" } = toStoredErrorFields(new Error("😀".repeat(10_000)));
-  assert.ok(error.isWellFormed() && error.length <= historyLimits.errorCharacters);
-  assert.ok(stack.isWellFormed() && stack.length <= historyLimits.stackCharacters);
+  assert.ok(error.isWellFormed() && error.length <= runHistoryLimits.errorCharacters);
+  assert.ok(stack.isWellFormed() && stack.length <= runHistoryLimits.stackCharacters);
   const fields = { error: 'Step "a" failed: No', stack: "there" };
   assert.deepEqual(toStoredErrorFields(new StepError("a", "No", "there")), fields);
 });

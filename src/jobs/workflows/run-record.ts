@@ -18,11 +18,11 @@ import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { WorkflowState, WorkflowStep } from "../../engine/library/workflows-api.ts";
 import { StepError } from "./step-error.ts";
 
-export const WORKFLOW_PREFIX = "workflow.";
+export const WORKFLOW_STORAGE_NAME_PREFIX = "workflow.";
 export const RUN_RETENTION_MS_DEFAULT = 7 * 86_400_000;
 
 /** The limits of a run's document, which is rewritten for each step and must stay below 16 MiB. */
-export const historyLimits = {
+export const runHistoryLimits = {
   steps: 1000,
   signals: 1000,
   /** The maximum total size of the step results and, separately, of the signals. */
@@ -32,11 +32,11 @@ export const historyLimits = {
 } as const;
 
 /** The tag of an event that resumes a run. Any other event in the topic starts a run. */
-export const RESUME_TAG = "cronos.resume";
+export const WORKFLOW_RESUME_EVENT_TAG = "cronos.resume";
 
 const NAME_BYTES_MAX = 200;
 
-export interface RunRef {
+export interface WorkflowRunRef {
   readonly workflow: string;
   readonly id: string;
 }
@@ -66,7 +66,7 @@ export interface RunRecord {
   readonly input: string;
   readonly createdAt: number;
   readonly retentionMs: number;
-  readonly parent?: RunRef;
+  readonly parent?: WorkflowRunRef;
   readonly steps: StepRecord[];
   readonly signals: SignalRecord[];
   /** The optimistic lock. A worker's write increments it, and requires the previous value. */
@@ -102,11 +102,11 @@ export function checkWorkflowName(name: unknown): asserts name is string {
 }
 
 /** Returns the name that the workflow's topic and bucket share. */
-export function workflowStorageName({ workflow }: Pick<RunRef, "workflow">): string {
-  return WORKFLOW_PREFIX + workflow;
+export function workflowStorageName({ workflow }: Pick<WorkflowRunRef, "workflow">): string {
+  return WORKFLOW_STORAGE_NAME_PREFIX + workflow;
 }
 
-export function formatRunLabel({ workflow, id }: RunRef): string {
+export function formatRunLabel({ workflow, id }: WorkflowRunRef): string {
   return `Run ${id} of workflow ${workflow}`;
 }
 
@@ -114,17 +114,17 @@ export function isRunUnfinished({ state }: Pick<RunRecord, "state">): boolean {
   return state === "running" || state === "waiting";
 }
 
-export function createResumeEvent(run: RunRef, at?: number): AnyEventInput {
+export function createResumeEvent(run: WorkflowRunRef, at?: number): AnyEventInput {
   const event = {
     topic: workflowStorageName(run),
     id: run.id,
     payload: "null",
-    meta: { [RESUME_TAG]: "1" },
+    meta: { [WORKFLOW_RESUME_EVENT_TAG]: "1" },
   };
   return at === undefined ? event : { ...event, at };
 }
 
-export function runEndTimes({ retentionMs }: RunRecord, now: number) {
+export function runFinishAndExpiryTimes({ retentionMs }: RunRecord, now: number) {
   return { finishedAt: now, expiresAt: new Date(now + retentionMs) };
 }
 
@@ -133,7 +133,7 @@ export function toStoredErrorFields(thrown: unknown): { error: string; stack?: s
   const error = own?.message ?? formatErrorSummary(thrown);
   const stack = typeof own?.cause === "string" ? own.cause : formatTruncatedStack(thrown);
   return {
-    error: error.slice(0, historyLimits.errorCharacters).toWellFormed(),
-    ...(stack ? { stack: stack.slice(0, historyLimits.stackCharacters).toWellFormed() } : {}),
+    error: error.slice(0, runHistoryLimits.errorCharacters).toWellFormed(),
+    ...(stack ? { stack: stack.slice(0, runHistoryLimits.stackCharacters).toWellFormed() } : {}),
   };
 }

@@ -10,13 +10,13 @@ import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
 import { computeBackoffMs } from "../../models/events/messages/retry-policy.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { JobRun } from "../job-run.ts";
+import { JobRunContext } from "../job-run.ts";
 import type { JobStore, JobTransaction } from "../job-store.ts";
 import { resultToJson } from "../json-values.ts";
-import type { StepPlan } from "./flow.ts";
+import type { StepRequest } from "./flow.ts";
 import { stepIdempotencyKey } from "./flow.ts";
 import type { NewWorkflowRun } from "./run-changes.ts";
-import { startChild } from "./run-changes.ts";
+import { startChildRun } from "./run-changes.ts";
 import type { RunHistory, StepOutcome } from "./run-history.ts";
 import { RunOwnershipLostError } from "./run-history.ts";
 import { toStoredErrorFields, RUN_RETENTION_MS_DEFAULT } from "./run-record.ts";
@@ -27,7 +27,7 @@ const CHILDREN_PER_TRANSACTION = 20;
 
 const random = new RealRandom();
 
-type PlanOf<Kind extends StepPlan["kind"]> = StepPlan & { readonly kind: Kind };
+type PlanOf<Kind extends StepRequest["kind"]> = StepRequest & { readonly kind: Kind };
 
 export interface StepRunnerDependencies {
   readonly store: JobStore;
@@ -40,7 +40,7 @@ export interface StepRunnerDependencies {
 
 export class StepRunner {
   /** The unfinished steps that the function has requested, by index. */
-  readonly #plans = new Map<number, StepPlan>();
+  readonly #plans = new Map<number, StepRequest>();
   readonly #active = new Set<number>();
   /** One function per finished attempt, which records the attempt's outcome in the history. */
   readonly #ended: (() => void)[] = [];
@@ -75,7 +75,7 @@ export class StepRunner {
     return this.#endedWaits(Number.NEGATIVE_INFINITY).length > 0;
   }
 
-  add(index: number, plan: StepPlan): void {
+  add(index: number, plan: StepRequest): void {
     this.#plans.set(index, plan);
   }
 
@@ -107,7 +107,7 @@ export class StepRunner {
     return state === "running" ? 0 : until;
   }
 
-  #due<Kind extends StepPlan["kind"]>(kind: Kind): [number, PlanOf<Kind>][] {
+  #due<Kind extends StepRequest["kind"]>(kind: Kind): [number, PlanOf<Kind>][] {
     const now = this.#parts.now();
     return [...this.#plans].filter((entry): entry is [number, PlanOf<Kind>] => {
       return entry[1].kind === kind && !this.#active.has(entry[0]) && this.#dueAt(entry[0]) <= now;
@@ -163,7 +163,7 @@ export class StepRunner {
         attempt,
         isLastAttempt: attempt >= (retry.attempts ?? ATTEMPTS_DEFAULT),
         signal: this.#aborter.signal,
-        progress: new JobRun(store, event, {}).progress,
+        progress: new JobRunContext(store, event, {}).progress,
       });
       record = () => this.#end(index, () => resultOf(name, value));
     } catch (error) {
@@ -204,7 +204,10 @@ export class StepRunner {
     for (const [index] of children) history.put(index, { ...history.at(index), state: "waiting" });
     const start = (tx: JobTransaction, child: NewWorkflowRun): Promise<void> => {
       const own = child.retentionMs ?? RUN_RETENTION_MS_DEFAULT;
-      return startChild(tx, { ...child, retentionMs: Math.max(own, history.record.retentionMs) });
+      return startChildRun(tx, {
+        ...child,
+        retentionMs: Math.max(own, history.record.retentionMs),
+      });
     };
     await store.transact(async (tx) => {
       await history.write(tx);

@@ -4,23 +4,23 @@ import type { Filter, UpdateOperators } from "../../engine/documents/library/doc
 import type { EventDelivery, EventWorker } from "../../engine/events/events-api.ts";
 import type { JobWorkOptions } from "../../engine/library/jobs-api.ts";
 import type { Workflow } from "../../engine/library/workflows-api.ts";
-import { fieldOf } from "../../engine/operations/operation.ts";
+import { readUnvalidatedField } from "../../engine/operations/operation.ts";
 import type { JobStore } from "../job-store.ts";
-import { resolveAll } from "../job-store.ts";
+import { resolveAwaitables } from "../job-store.ts";
 import { parseHandlerInput, payloadText, resultToJson } from "../json-values.ts";
 import { startWorkerWithSetup } from "../worker-with-setup.ts";
 import { WorkflowExecution } from "./execution.ts";
 import type { WorkflowExecutionDependencies, WorkflowRunOutcome } from "./execution.ts";
-import { workflowInputSchemaCheck } from "./flow.ts";
-import { newRunRecord, zeroIfNotFound, notifyParentAndChildren, retryRun } from "./run-changes.ts";
+import { workflowInputFieldAndSchema } from "./flow.ts";
+import { newRunRecord, zeroIfNotFound, notifyRelatedRunsOfEnd, retryRun } from "./run-changes.ts";
 import { RunHistory } from "./run-history.ts";
 import {
-  runEndTimes,
+  runFinishAndExpiryTimes,
   toStoredErrorFields,
   failureFieldsToUnset,
   workflowStorageName,
   isRunUnfinished,
-  RESUME_TAG,
+  WORKFLOW_RESUME_EVENT_TAG,
 } from "./run-record.ts";
 import type { RunRecord, StepRecord } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
@@ -77,7 +77,7 @@ async function claim(
 ): Promise<RunRecord | undefined> {
   const runs = store.data().bucket<RunRecord>(event.topic);
   const { id } = event;
-  if (event.meta[RESUME_TAG] === undefined) {
+  if (event.meta[WORKFLOW_RESUME_EVENT_TAG] === undefined) {
     const { name, retentionMs } = workflow;
     const run = { workflow: name, id, input: payloadText(event), retentionMs };
     const $setOnInsert = newRunRecord(run, store.clock.now());
@@ -119,7 +119,7 @@ async function execute(parts: WorkflowExecutionDependencies, workflow: AnyWorkfl
   return new WorkflowExecution(parts).run(async (flow) => {
     const result = await workflow.run(
       flow as never,
-      await parseHandlerInput(input, workflowInputSchemaCheck(workflow)),
+      await parseHandlerInput(input, workflowInputFieldAndSchema(workflow)),
     );
     return resultToJson(`Result of workflow ${workflow.name}`, result);
   });
@@ -133,12 +133,12 @@ async function finish(
   const end = endOf(outcome, history, event);
   const { result, error, stack } = end;
   await store.write((tx) => {
-    return resolveAll<unknown>([
-      history.write(tx, { ...end, ...runEndTimes(record, tx.now) }),
+    return resolveAwaitables<unknown>([
+      history.write(tx, { ...end, ...runFinishAndExpiryTimes(record, tx.now) }),
       end.state === "failed"
         ? tx.events.nack(event, error, { stack, final: true })
         : tx.events.ack(event, { result }),
-      notifyParentAndChildren(tx, history.run, { ...record, steps: history.steps }),
+      notifyRelatedRunsOfEnd(tx, history.run, { ...record, steps: history.steps }),
     ]);
   });
   // Rethrow only to report the error to onFailure or the log. The event's outcome is already
@@ -170,7 +170,9 @@ function endOf(
  * the same path again.
  */
 function stepsToRetry(steps: readonly StepRecord[], error: unknown): string[] {
-  const thrown = [error, fieldOf(error, "cause")].find((each) => each instanceof StepError);
+  const thrown = [error, readUnvalidatedField(error, "cause")].find(
+    (each) => each instanceof StepError,
+  );
   const lastSeen = Math.max(0, ...steps.map(({ after = 0 }) => after));
   const failed = steps.filter(({ state, name, child, sequence = 0 }) => {
     // Include a step whose child run is still running, because the child may fail after its parent.

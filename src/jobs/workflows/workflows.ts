@@ -23,15 +23,15 @@ import type {
   WorkflowsScope,
 } from "../../engine/library/workflows-api.ts";
 import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
-import { fieldOf } from "../../engine/operations/operation.ts";
+import { readUnvalidatedField } from "../../engine/operations/operation.ts";
 import { workflowShape } from "../job-arguments.ts";
 import type { JobStore, JobTransaction } from "../job-store.ts";
-import { andThen } from "../job-store.ts";
-import { checkJsonAgainstSchema, fromJson, toJson } from "../json-values.ts";
-import { workflowInputSchemaCheck } from "./flow.ts";
+import { chainAwaitable } from "../job-store.ts";
+import { checkJsonAgainstSchema, fromJson, toSizeLimitedJson } from "../json-values.ts";
+import { workflowInputFieldAndSchema } from "./flow.ts";
 import { cancelRun, retryRun, signalRun, startRun } from "./run-changes.ts";
 import { WorkflowRunHandle } from "./run-handle.ts";
-import type { RunRecord, RunRef } from "./run-record.ts";
+import type { RunRecord, WorkflowRunRef } from "./run-record.ts";
 import { checkWorkflowName, workflowStorageName } from "./run-record.ts";
 import { startWorkflowWorker } from "./workflow-worker.ts";
 
@@ -52,16 +52,16 @@ export const workflowWriteOperations = {
     const [workflow, id, value] = args;
     checkShape(workflowShape, workflow, "workflows.start() workflow");
     const run = runRef(workflow, id);
-    const check = workflowInputSchemaCheck(workflow);
-    const input = toJson(check.field, value, RESULT_BYTES_MAX) ?? "null";
-    const started = andThen(checkJsonAgainstSchema(input, check, tx.isSync), () => {
+    const check = workflowInputFieldAndSchema(workflow);
+    const input = toSizeLimitedJson(check.field, value, RESULT_BYTES_MAX) ?? "null";
+    const started = chainAwaitable(checkJsonAgainstSchema(input, check, tx.isSync), () => {
       return startRun(tx, { ...run, input, retentionMs: workflow.retentionMs });
     });
-    return andThen(started, (): Handle<never> => new WorkflowRunHandle(store, run));
+    return chainAwaitable(started, (): Handle<never> => new WorkflowRunHandle(store, run));
   },
   signal(_: JobStore, tx: JobTransaction, ...[workflow, id, name, value]: SignalArguments) {
     checkIdFormat("Signal name", name);
-    const data = toJson(`Data of signal "${name}"`, value, RESULT_BYTES_MAX) ?? "null";
+    const data = toSizeLimitedJson(`Data of signal "${name}"`, value, RESULT_BYTES_MAX) ?? "null";
     return signalRun(tx, runRef(workflow, id), { name, data, at: tx.now });
   },
   cancel(_: JobStore, tx: JobTransaction, ...args: Parameters<WorkflowsScope["cancel"]>) {
@@ -74,7 +74,7 @@ export function createWorkflowsApi(store: JobStore): WorkflowsApi {
     start: async (...args) => {
       const start = (tx: JobTransaction) => workflowWriteOperations.start(store, tx, ...args);
       // A schema may validate asynchronously, which requires an asynchronous transaction.
-      const hasSchema = fieldOf(args[0], "schema") !== undefined;
+      const hasSchema = readUnvalidatedField(args[0], "schema") !== undefined;
       return hasSchema ? store.transact(async (tx) => start(tx)) : store.write(start);
     },
     signal: (...args) => store.write((tx) => workflowWriteOperations.signal(store, tx, ...args)),
@@ -102,12 +102,12 @@ export function createWorkflowsApi(store: JobStore): WorkflowsApi {
 }
 
 function workflowName(workflow: WorkflowRef): string {
-  const name = typeof workflow === "string" ? workflow : fieldOf(workflow, "name");
+  const name = typeof workflow === "string" ? workflow : readUnvalidatedField(workflow, "name");
   checkWorkflowName(name);
   return name;
 }
 
-function runRef(workflow: WorkflowRef, id: string): RunRef {
+function runRef(workflow: WorkflowRef, id: string): WorkflowRunRef {
   checkIdFormat("Run id", id);
   return { workflow: workflowName(workflow), id };
 }

@@ -157,10 +157,10 @@ export class AppendQueue {
   }
 
   #onReply(outcome: PublishOutcome): void {
-    this.#takeStored();
+    this.#resolveStoredAppends();
     if (outcome.kind !== "stored" && this.#entries.length > 0) {
       this.#isInDoubt = true;
-      void this.#resolveDoubt();
+      void this.#resolveInDoubtAppends();
     } else this.#sendWaiting();
   }
 
@@ -168,14 +168,14 @@ export class AppendQueue {
    * Resolves stored appends from the front of the queue only. An append that follows an unconfirmed
    * one may have landed in the sequences after another writer's fence, which readers skip.
    */
-  #takeStored(): void {
+  #resolveStoredAppends(): void {
     for (let oldest = this.#entries[0]; oldest !== undefined && isStored(oldest);) {
-      this.#takeOldest();
+      this.#dequeueOldest();
       oldest = this.#entries[0];
     }
   }
 
-  #takeOldest(): void {
+  #dequeueOldest(): void {
     const entry = this.#entries.shift();
     assert(entry !== undefined, "The oldest append must be in the queue");
     this.#missingSince = undefined;
@@ -185,10 +185,10 @@ export class AppendQueue {
     if (this.#entries.length === 0) this.#onEmpty?.();
   }
 
-  async #resolveDoubt(): Promise<void> {
+  async #resolveInDoubtAppends(): Promise<void> {
     for (let retries = 0; ; retries++) {
       await Promise.all(this.#entries.map((entry) => entry.sending));
-      this.#takeStored();
+      this.#resolveStoredAppends();
       const failure = this.#refusal() ?? (await this.#checkStream());
       if (failure !== undefined) this.#fail(failure);
       if (this.#entries.every((entry) => entry.sending === undefined)) break;
@@ -233,7 +233,7 @@ export class AppendQueue {
       if (message === null) return this.#checkMissingRecord(oldest.record);
       const failure = this.#mismatch(oldest.record, message);
       if (failure !== undefined) return failure;
-      this.#takeOldest();
+      this.#dequeueOldest();
     }
   }
 

@@ -6,7 +6,7 @@ import { NetworkLink } from "../../../test/support/network-link.ts";
 import { startBroker } from "../../../test/support/one-broker.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { until } from "../../../test/support/until.ts";
-import { connectNats } from "./connect-nats.ts";
+import { connectNatsCluster } from "./connect-nats.ts";
 import { isNatsAddress, redactNatsAddress } from "./nats-address.ts";
 
 test("isNatsAddress() accepts a host with an optional port and user", () => {
@@ -35,21 +35,21 @@ test("isNatsAddress() accepts a host with an optional port and user", () => {
   assert.equal(redactNatsAddress("a:4222"), "a:4222");
 });
 
-test("connectNats() gives name and password to servers that ask for them", async (t) => {
+test("connectNatsCluster() gives name and password to servers that ask for them", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program, { access: { user: "me", password: "s@cret" } });
   t.after(() => cluster.stop());
   const [first = "", ...others] = cluster.addresses;
   await assert.rejects(
-    connectNats(cluster.addresses, longTimeoutOptions),
+    connectNatsCluster(cluster.addresses, longTimeoutOptions),
     /Authorization Violation/,
   );
   await assert.rejects(
-    connectNats([`nats://me:wrong@${first}`], longTimeoutOptions),
+    connectNatsCluster([`nats://me:wrong@${first}`], longTimeoutOptions),
     /Authorization/,
   );
-  const connection = await connectNats(
+  const connection = await connectNatsCluster(
     [...others, `nats://me:s%40cret@${first}`],
     longTimeoutOptions,
   );
@@ -57,7 +57,7 @@ test("connectNats() gives name and password to servers that ask for them", async
   await connection.close();
 });
 
-test("connectNats() can later use the servers that were down at its start", async (t) => {
+test("connectNatsCluster() can later use the servers that were down at its start", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const { address } = await startBroker(t, { program });
@@ -68,7 +68,7 @@ test("connectNats() can later use the servers that were down at its start", asyn
   for (const link of links) link.state = "refused";
   const servers = [address, ...links.map((link) => link.address)];
   const preference = { next: undefined as string | undefined };
-  const connection = await connectNats(servers, longTimeoutOptions, preference);
+  const connection = await connectNatsCluster(servers, longTimeoutOptions, preference);
   t.after(() => connection.close());
   assert.deepEqual(
     connection

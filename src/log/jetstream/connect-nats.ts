@@ -10,7 +10,7 @@ import type { ConnectionOptions, NatsConnection } from "@nats-io/transport-node"
 import { isError } from "../../base/any-realm.ts";
 import { inboxPrefixOf, clusterPrefixOf } from "./cluster-name.ts";
 import type { ClusterNameOptions } from "./cluster-name.ts";
-import { hostAndPort, readNatsAddress, redactNatsAddress } from "./nats-address.ts";
+import { natsHostAndPort, parseNatsAddress, redactNatsAddress } from "./nats-address.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "./shard-stream.ts";
 
 /**
@@ -23,7 +23,7 @@ const HANDSHAKE_TIMEOUTS = 2;
  * Paths of PEM files. They are read for each connection, so a certificate can be replaced while the
  * process runs.
  */
-export interface NatsTls {
+export interface NatsTlsOptions {
   /** The certificate authorities for verifying the servers. Default: the system's authorities. */
   readonly ca?: string | undefined;
   /** The client certificate. `key` is its private key. */
@@ -44,12 +44,12 @@ export interface NatsCredentials {
 }
 
 /** The "host:port" of the server to try on the next connection attempt. Each attempt clears it. */
-export interface ServerPreference {
+export interface PreferredNatsServer {
   next: string | undefined;
 }
 
 export interface NatsOptions extends ClusterNameOptions {
-  readonly tls?: NatsTls | undefined;
+  readonly tls?: NatsTlsOptions | undefined;
   /**
    * Returns the credentials. It is called for each connection to allow rotation, and must not
    * throw.
@@ -66,10 +66,10 @@ export interface NatsOptions extends ClusterNameOptions {
  * are encrypted. The client reconnects indefinitely until it is closed, because appends wait for
  * it. One connection can serve many shards.
  */
-export async function connectNats(
+export async function connectNatsCluster(
   servers: readonly string[],
   options: NatsOptions = {},
-  preference?: ServerPreference,
+  preference?: PreferredNatsServer,
 ): Promise<NatsConnection> {
   await checkAnyServerReachable(servers, options);
   const access = connectionOptionsOf(servers, options, preference);
@@ -94,7 +94,7 @@ export async function connectNats(
  */
 function restoreServers(connection: NatsConnection, servers: readonly string[]): void {
   const known = connection.getServers().map(({ listen }) => listen);
-  const forgotten = servers.filter((server) => !known.includes(hostAndPort(server)));
+  const forgotten = servers.filter((server) => !known.includes(natsHostAndPort(server)));
   if (forgotten.length > 0) connection.setServers([...known, ...forgotten]);
 }
 
@@ -107,7 +107,7 @@ async function checkAnyServerReachable(
   options: NatsOptions,
 ): Promise<void> {
   const attempts = servers.map(async (server) => {
-    await (await connectNatsServer([server, ...servers], options)).close();
+    await (await connectFirstNatsServer([server, ...servers], options)).close();
   });
   try {
     await Promise.any(attempts);
@@ -119,7 +119,7 @@ async function checkAnyServerReachable(
 }
 
 /** Connects only to the first of `servers`, without reconnecting, for one-off requests. */
-export function connectNatsServer(
+export function connectFirstNatsServer(
   servers: readonly [string, ...string[]],
   options: NatsOptions,
 ): Promise<NatsConnection> {
@@ -131,10 +131,10 @@ export function connectNatsServer(
 function connectionOptionsOf(
   servers: readonly string[],
   options: NatsOptions,
-  preference?: ServerPreference,
+  preference?: PreferredNatsServer,
 ) {
   const { tls, credentials, timeoutMs = NATS_REQUEST_TIMEOUT_MS } = options;
-  const addresses = servers.map((server) => readNatsAddress(server));
+  const addresses = servers.map((server) => parseNatsAddress(server));
   const named = addresses.find((address) => address?.user);
   const token = addresses.find((address) => address?.token)?.token;
   const isTls = tls !== undefined || addresses.some((address) => address?.isTls);
@@ -172,7 +172,7 @@ function authenticatorOf(credentials: () => NatsCredentials) {
  * Builds TLS options that check the certificate against `chosenHost()`. The NATS client does not
  * tell TLS which IP address it connects to, so Node would otherwise check for "localhost".
  */
-function tlsOptions(chosenHost: () => string, tls: NatsTls = {}) {
+function tlsOptions(chosenHost: () => string, tls: NatsTlsOptions = {}) {
   const checkIdentity = (name: string, certificate: PeerCertificate): Error | undefined => {
     const problem = checkServerIdentity(name, certificate);
     const host = chosenHost();
@@ -188,7 +188,7 @@ function tlsOptions(chosenHost: () => string, tls: NatsTls = {}) {
   return { ...fileOptions(tls), ...passed };
 }
 
-function fileOptions({ ca, cert, key }: NatsTls) {
+function fileOptions({ ca, cert, key }: NatsTlsOptions) {
   return {
     ...(ca === undefined ? {} : { caFile: ca }),
     ...(cert === undefined ? {} : { certFile: cert }),

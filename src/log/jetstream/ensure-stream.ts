@@ -152,7 +152,7 @@ export function isStreamMissing(error: unknown): boolean {
 }
 
 /** Returns the message about missing streams that appears in the server's log and status. */
-export function missingStreamsText(streams: readonly string[]): string {
+export function missingStreamsMessage(streams: readonly string[]): string {
   return (
     `The NATS servers no longer have stream ${streams.join(", ")}: it was deleted, or they have ` +
     'lost their files. Keep all data directories, and see "The log is lost" in ' +

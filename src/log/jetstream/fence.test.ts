@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { decodeFence, encodeFence, FENCE_MESSAGE_BYTES } from "./fence.ts";
-import type { Fence } from "./fence.ts";
+import type { WriterFence } from "./fence.ts";
 
-const fence: Fence = {
+const fence: WriterFence = {
   sequence: 1234,
   previous: 77,
   nextIndex: logIndex(2 ** 40 + 5),

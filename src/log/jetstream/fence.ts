@@ -36,11 +36,11 @@ import type { Epoch, LogIndex } from "../../base/ids.ts";
  * flight. This is part of the format: a writer that used another number would not be fenced.
  */
 export const SEQUENCES_PER_FENCE = 16;
-export const writerIdBytes = 16;
+export const WRITER_ID_BYTES = 16;
 export const FENCE_MESSAGE_BYTES = 64;
 const magic = 0x31464443;
 
-export interface Fence {
+export interface WriterFence {
   readonly sequence: number;
   readonly previous: number;
   readonly nextIndex: LogIndex;
@@ -50,7 +50,7 @@ export interface Fence {
   readonly writer: Uint8Array;
 }
 
-export function encodeFence(fence: Fence): Buffer {
+export function encodeFence(fence: WriterFence): Buffer {
   const bytes = Buffer.alloc(FENCE_MESSAGE_BYTES);
   bytes.writeUInt32LE(magic, 4);
   bytes.writeBigUInt64LE(BigInt(fence.sequence), 8);
@@ -59,13 +59,13 @@ export function encodeFence(fence: Fence): Buffer {
   bytes.writeBigUInt64LE(BigInt(fence.headSequence), 32);
   bytes.writeUInt32LE(fence.headCrc, 40);
   bytes.writeUInt32LE(fence.epoch, 44);
-  bytes.set(fence.writer.subarray(0, writerIdBytes), 48);
+  bytes.set(fence.writer.subarray(0, WRITER_ID_BYTES), 48);
   bytes.writeUInt32LE(crc32(bytes.subarray(4)), 0);
   return bytes;
 }
 
 /** Decodes a fence. Returns undefined if the bytes are not a fence or fail the checksum. */
-export function decodeFence(bytes: Buffer): Fence | undefined {
+export function decodeFence(bytes: Buffer): WriterFence | undefined {
   if (bytes.length !== FENCE_MESSAGE_BYTES || bytes.readUInt32LE(4) !== magic) return undefined;
   if (bytes.readUInt32LE(0) !== crc32(bytes.subarray(4))) return undefined;
   return {
@@ -75,6 +75,6 @@ export function decodeFence(bytes: Buffer): Fence | undefined {
     headSequence: Number(bytes.readBigUInt64LE(32)),
     headCrc: bytes.readUInt32LE(40),
     epoch: epoch(bytes.readUInt32LE(44)),
-    writer: bytes.subarray(48, 48 + writerIdBytes),
+    writer: bytes.subarray(48, 48 + WRITER_ID_BYTES),
   };
 }

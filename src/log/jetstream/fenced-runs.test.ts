@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
-import { FencedRuns } from "./fenced-runs.ts";
+import { RecordSequenceMap } from "./fenced-runs.ts";
 
 /**
  * The first fence has records 1 to 3, the fence at 20 has none, and the fence at 36 starts at
  * record 4.
  */
-function threeRuns(): FencedRuns {
+function threeRuns(): RecordSequenceMap {
   const runs = [
     { sequence: 1, nextIndex: logIndex(1) },
     { sequence: 20, nextIndex: logIndex(4) },
     { sequence: 36, nextIndex: logIndex(4) },
   ];
-  return new FencedRuns(runs, logIndex(1));
+  return new RecordSequenceMap(runs, logIndex(1));
 }
 
 const cases: readonly (readonly [number, number])[] = [
@@ -24,25 +24,25 @@ const cases: readonly (readonly [number, number])[] = [
 ];
 
 for (const [index, sequence] of cases) {
-  test(`FencedRuns.sequenceOf() of record ${index} is ${sequence}`, () => {
+  test(`RecordSequenceMap.sequenceOf() of record ${index} is ${sequence}`, () => {
     assert.equal(threeRuns().sequenceOf(logIndex(index)), sequence);
   });
 }
 
-test("FencedRuns.lastOf() ends a run before the next one, and leaves the newest open", () => {
+test("RecordSequenceMap.lastOf() ends a run before the next one, and leaves the newest open", () => {
   const runs = threeRuns();
   assert.equal(runs.lastOf(runs.runOf(logIndex(2))), 3);
   assert.equal(runs.lastOf(runs.newest), undefined);
 });
 
-test("FencedRuns.add() starts the run for new records", () => {
+test("RecordSequenceMap.add() starts the run for new records", () => {
   const runs = threeRuns();
   runs.add({ sequence: 100, nextIndex: logIndex(48) });
   assert.equal(runs.sequenceOf(logIndex(47)), 95);
   assert.equal(runs.sequenceOf(logIndex(48)), 116);
 });
 
-test("FencedRuns.trim() drops earlier runs and keeps the sequences of the rest", () => {
+test("RecordSequenceMap.trim() drops earlier runs and keeps the sequences of the rest", () => {
   const runs = threeRuns();
   runs.trim(logIndex(2));
   assert.equal(runs.count, 3);

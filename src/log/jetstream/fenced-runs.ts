@@ -14,9 +14,9 @@ import type { LogIndex } from "../../base/ids.ts";
 import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { SEQUENCES_PER_FENCE } from "./fence.ts";
-import type { Fence } from "./fence.ts";
+import type { WriterFence } from "./fence.ts";
 import { fetchMessage, isTransientReadError } from "./fetch-message.ts";
-import { decodeFenceMessage, isFence, decodeRecordMessage } from "./message.ts";
+import { decodeFenceMessage, isFenceMessage, decodeRecordMessage } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 import { streamSequenceOfRecord } from "./stream-tail.ts";
@@ -27,7 +27,7 @@ const retryMsMax = 30_000;
 const retryDelayMs = 100;
 
 /** The consecutive records between one fence (a writer's takeover message) and the next. */
-export interface FencedRun {
+export interface FencedRecordRange {
   /** The stream sequence of the fence message that starts this run of records. */
   readonly sequence: number;
   /** The index of the first record after the fence. */
@@ -38,11 +38,11 @@ export interface FencedRun {
  * Holds a stream's runs (the records between two fences), oldest first, and the oldest index that
  * has not been trimmed.
  */
-export class FencedRuns {
-  #runs: FencedRun[];
+export class RecordSequenceMap {
+  #runs: FencedRecordRange[];
   #first: LogIndex;
 
-  constructor(runs: readonly FencedRun[], first: LogIndex) {
+  constructor(runs: readonly FencedRecordRange[], first: LogIndex) {
     this.#runs = [...runs];
     this.#first = first;
   }
@@ -52,7 +52,7 @@ export class FencedRuns {
   }
 
   /** The run to which new records are appended. */
-  get newest(): FencedRun {
+  get newest(): FencedRecordRange {
     return must(this.#runs.at(-1), "A stream that was taken over has a fence");
   }
 
@@ -61,7 +61,7 @@ export class FencedRuns {
   }
 
   /** Returns the run (the records between two fences) that contains record `index`. */
-  runOf(index: LogIndex): FencedRun {
+  runOf(index: LogIndex): FencedRecordRange {
     return must(
       this.#runs.findLast((run) => run.nextIndex <= index),
       `Record ${index} is before the oldest run`,
@@ -75,13 +75,13 @@ export class FencedRuns {
   /**
    * Returns the index of the run's last record, or undefined for the newest run, which still grows.
    */
-  lastOf(run: FencedRun): LogIndex | undefined {
+  lastOf(run: FencedRecordRange): LogIndex | undefined {
     const next = this.#runs[this.#runs.indexOf(run) + 1];
     return next === undefined ? undefined : logIndex(next.nextIndex - 1);
   }
 
   /** Starts a run for a newly placed fence. */
-  add(run: FencedRun): void {
+  add(run: FencedRecordRange): void {
     this.#runs.push(run);
   }
 
@@ -97,26 +97,26 @@ export class FencedRuns {
  * Loads the mapping from record indexes to sequences for a reader, even if the newest fence was
  * trimmed. Returns undefined for a new stream.
  */
-export async function loadFencedRunsFromTail(
+export async function loadRecordSequenceMapFromTail(
   stream: ShardStream,
   clock: Clock,
   { fence, head }: StreamTail,
-): Promise<FencedRuns | undefined> {
-  if (fence !== undefined) return loadFencedRuns(stream, clock, fence);
+): Promise<RecordSequenceMap | undefined> {
+  if (fence !== undefined) return loadRecordSequenceMap(stream, clock, fence);
   if (head === undefined) return undefined;
   const oldest = decodeRecordMessage(stream, await oldestMessage(stream, clock));
-  return new FencedRuns([runOfRecord(head)], oldest.record.index);
+  return new RecordSequenceMap([runOfRecord(head)], oldest.record.index);
 }
 
 /**
  * Loads the mapping from record indexes to sequences, by following the links from the newest fence
  * to the oldest one that has not been trimmed.
  */
-export async function loadFencedRuns(
+export async function loadRecordSequenceMap(
   stream: ShardStream,
   clock: Clock,
-  newest: Fence,
-): Promise<FencedRuns> {
+  newest: WriterFence,
+): Promise<RecordSequenceMap> {
   const oldest = await oldestMessage(stream, clock);
   const fences = [newest];
   // Stop at a fence without a head record, because no records precede it.
@@ -124,14 +124,17 @@ export async function loadFencedRuns(
     fence = decodeFenceMessage(stream, await fetchMessage(stream, clock, fence.previous));
     fences.unshift(fence);
   }
-  const runs: FencedRun[] = fences.map(({ sequence, nextIndex }) => ({ sequence, nextIndex }));
+  const runs: FencedRecordRange[] = fences.map(({ sequence, nextIndex }) => ({
+    sequence,
+    nextIndex,
+  }));
   // Nothing was ever trimmed: the log starts with the first fence that was read.
-  if (isFence(oldest)) return new FencedRuns(runs, must(fences[0]).nextIndex);
+  if (isFenceMessage(oldest)) return new RecordSequenceMap(runs, must(fences[0]).nextIndex);
   // The stream was trimmed. If the oldest record's fence was purged, derive its run from the
   // record.
   const record = decodeRecordMessage(stream, oldest);
   if (must(runs[0]).sequence !== record.fence) runs.unshift(runOfRecord(record));
-  return new FencedRuns(runs, record.record.index);
+  return new RecordSequenceMap(runs, record.record.index);
 }
 
 /**
@@ -147,7 +150,7 @@ function oldestMessage(stream: ShardStream, clock: Clock): Promise<StreamMessage
   });
 }
 
-function runOfRecord({ sequence, fence, record }: StreamRecord): FencedRun {
+function runOfRecord({ sequence, fence, record }: StreamRecord): FencedRecordRange {
   return {
     sequence: fence,
     nextIndex: logIndex(record.index - (sequence - fence - SEQUENCES_PER_FENCE)),

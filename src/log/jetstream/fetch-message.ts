@@ -103,19 +103,19 @@ async function* requestMessages(
   clock: Clock,
   { from, to }: { from: number; to: number },
 ): AsyncGenerator<StreamMessage, void, undefined> {
-  const ahead: Promise<StreamMessage>[] = [];
-  let asked = from;
+  const prefetched: Promise<StreamMessage>[] = [];
+  let nextToRequest = from;
   // Assume the maximum message size until a message has been read.
   let bytesGuess = stream.dataBytesMax;
   for (let sequence = from; sequence <= to; sequence++) {
     const countMax = Math.max(1, Math.min(aheadCountMax, Math.floor(aheadBytesMax / bytesGuess)));
-    while (asked <= to && ahead.length < countMax) {
-      const fetching = fetchMessage(stream, clock, asked++);
+    while (nextToRequest <= to && prefetched.length < countMax) {
+      const fetching = fetchMessage(stream, clock, nextToRequest++);
       // Suppress unhandled rejections, because a reader that stops early never awaits this request.
       fetching.catch(() => undefined);
-      ahead.push(fetching);
+      prefetched.push(fetching);
     }
-    const message = await ahead.shift();
+    const message = await prefetched.shift();
     if (message === undefined) return;
     bytesGuess = Math.max(message.data.length, bytesGuess * 0.75, 1);
     yield message;

@@ -18,7 +18,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { Log } from "../log.ts";
-import { openStreamLog } from "./jetstream-log.ts";
+import { openJetstreamLog } from "./jetstream-log.ts";
 import { SplittingStream } from "./splitting-stream.ts";
 
 /**
@@ -138,7 +138,7 @@ async function lead(
   await sleep(clock, random.below(3_000) * (number - 1));
   const connection = connect(world, world.faults);
   try {
-    const log = await openStreamLog({ stream: connection, clock, random, epoch: epoch(number) });
+    const log = await openJetstreamLog({ stream: connection, clock, random, epoch: epoch(number) });
     await new Leader(world, log, number).run(appends);
     await log.close();
   } catch (error) {
@@ -234,7 +234,7 @@ class Leader {
 async function verify(world: World): Promise<void> {
   const { clock, random } = world;
   const connection = connect(world, noFaults);
-  const log = await openStreamLog({ stream: connection, clock, random, epoch: epoch(99) });
+  const log = await openJetstreamLog({ stream: connection, clock, random, epoch: epoch(99) });
   const texts: string[] = [];
   for await (const record of log.read(log.first)) {
     assert.equal(record.index, log.first + texts.length);

@@ -9,7 +9,7 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Log, LogAppend } from "../log.ts";
-import { openStreamLog } from "./jetstream-log.ts";
+import { openJetstreamLog } from "./jetstream-log.ts";
 
 const clock = new SimulatedClock();
 const random = new SeededRandom(13);
@@ -22,7 +22,7 @@ interface Opened {
 async function open(stream: SimulatedStream, leadership = 1): Promise<Opened> {
   const connection = stream.connect({ clock, random, faults: noFaults });
   const options = { stream: connection, clock, random, epoch: epoch(leadership) };
-  return { log: await untilSettled(clock, openStreamLog(options)), connection };
+  return { log: await untilSettled(clock, openJetstreamLog(options)), connection };
 }
 
 function recordOf(index: number): LogAppend {
@@ -216,7 +216,7 @@ test("JetstreamLog.stats() and onSync() report durable appends", async () => {
   assert.equal(stats.headIndex, 3);
 });
 
-test("openStreamLog() succeeds whichever request for the state gets no reply", async (t) => {
+test("openJetstreamLog() succeeds whichever request for the state gets no reply", async (t) => {
   for (let lost = 0, hasLost = true; hasLost; lost++) {
     const stream = new SimulatedStream();
     await fill((await open(stream)).log, 1, 3);
@@ -224,7 +224,7 @@ test("openStreamLog() succeeds whichever request for the state gets no reply", a
     const { mock } = t.mock.method(connection, "state");
     mock.mockImplementationOnce(() => Promise.reject(new CronosError("UNAVAILABLE", "Late")), lost);
     const options = { stream: connection, clock, random, epoch: epoch(2) };
-    const log = await untilSettled(clock, openStreamLog(options));
+    const log = await untilSettled(clock, openJetstreamLog(options));
     assert.deepEqual([log.first, log.head], [1, 3]);
     hasLost = mock.callCount() > lost;
   }

@@ -4,7 +4,7 @@
  *
  *   append ──> AppendQueue (append-queue.ts) ──> ShardStream ──> three servers
  *   open, recover ──> takeOverStream (take-over.ts): places a fence, after which only we write
- *   read, trim ──> FencedRuns (fenced-runs.ts): index → sequence
+ *   read, trim ──> RecordSequenceMap (fenced-runs.ts): index → sequence
  *
  * A failed append breaks the log until recover() succeeds. FENCED and CORRUPTION break it
  * permanently.
@@ -26,14 +26,18 @@ import { chunksByteLength, encodeRecordHeader, recordHeaderBytes } from "../reco
 import { RECORD_BODY_BYTES_MAX } from "../segments/segment-appender.ts";
 import { AppendQueue } from "./append-queue.ts";
 import type { OutgoingRecord } from "./append-queue.ts";
-import { SEQUENCES_PER_FENCE, writerIdBytes } from "./fence.ts";
-import { loadFencedRuns } from "./fenced-runs.ts";
-import type { FencedRuns } from "./fenced-runs.ts";
+import { SEQUENCES_PER_FENCE, WRITER_ID_BYTES } from "./fence.ts";
+import { loadRecordSequenceMap } from "./fenced-runs.ts";
+import type { RecordSequenceMap } from "./fenced-runs.ts";
 import { decodeRecordMessage, streamCorruptionError } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import { withMessageCache } from "./message-cache.ts";
-import { compareHistory, streamEndsEarlyError, recordIdentityOf } from "./local-history.ts";
-import type { LocalHistory } from "./local-history.ts";
+import {
+  compareHistoryWithStream,
+  streamEndsEarlyError,
+  recordIdentityOf,
+} from "./local-history.ts";
+import type { LocalRecordHistory } from "./local-history.ts";
 import { readRecords } from "./read-records.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog } from "./stream-tail.ts";
@@ -44,7 +48,7 @@ import type { WriterClaim, ClaimedStreamTail } from "./take-over.ts";
 /** How long close() waits for appends whose outcome is still unknown. */
 const closeMsMax = 5_000;
 
-export interface StreamLogOptions {
+export interface JetstreamLogOptions {
   /** The leader's epoch. Opening fails with FENCED if the stream has a newer one. */
   readonly epoch: Epoch;
   readonly clock: Clock;
@@ -57,28 +61,28 @@ export interface StreamLogOptions {
   /**
    * The records that this node has applied. If set, opening fails unless the stream continues them.
    */
-  readonly history?: LocalHistory;
+  readonly history?: LocalRecordHistory;
 }
 
-export interface StreamLog extends Log {
+export interface JetstreamBackedLog extends Log {
   /** Closes the log without waiting. Appends in flight fail with an unknown outcome. */
   abandon(): void;
 }
 
 /** Opens the log and becomes the stream's only writer. Throws FENCED, CORRUPTION or UNAVAILABLE. */
-export async function openStreamLog(options: StreamLogOptions): Promise<StreamLog> {
+export async function openJetstreamLog(options: JetstreamLogOptions): Promise<JetstreamBackedLog> {
   const { clock, history } = options;
   const stream = withMessageCache(options.stream);
-  const writer = options.random.bytes(writerIdBytes);
+  const writer = options.random.bytes(WRITER_ID_BYTES);
   const tail = await takeOverStream(stream, clock, {
     epoch: options.epoch,
     writer,
     expectedFence: undefined,
     begin: options.begin,
   });
-  const runs = await loadFencedRuns(stream, clock, tail.fence);
+  const runs = await loadRecordSequenceMap(stream, clock, tail.fence);
   const own = history?.newest;
-  const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
+  const found = own && (await compareHistoryWithStream(own, { stream, clock, tail, runs }));
   // Fail if the stream lacks records that this node has. A lagging server cannot be the cause,
   // because the reply included the fence that we just wrote.
   if (own && found === "shorter")
@@ -87,12 +91,12 @@ export async function openStreamLog(options: StreamLogOptions): Promise<StreamLo
   return new JetstreamLog(options, tail, runs);
 }
 
-class JetstreamLog implements StreamLog {
+class JetstreamLog implements JetstreamBackedLog {
   readonly bodyBytesMax = RECORD_BODY_BYTES_MAX;
   readonly batchBytesMax: number;
   readonly inFlightMax = SEQUENCES_PER_FENCE;
-  readonly #options: StreamLogOptions;
-  readonly #runs: FencedRuns;
+  readonly #options: JetstreamLogOptions;
+  readonly #runs: RecordSequenceMap;
   readonly #syncListeners: ((durationMs: number) => void)[] = [];
   #queue: AppendQueue;
   /** The newest durable record; time and epoch are 0 when there is none. */
@@ -106,7 +110,7 @@ class JetstreamLog implements StreamLog {
   #isClosed = false;
   #syncCount = 0;
 
-  constructor(options: StreamLogOptions, tail: ClaimedStreamTail, runs: FencedRuns) {
+  constructor(options: JetstreamLogOptions, tail: ClaimedStreamTail, runs: RecordSequenceMap) {
     const { index, crc } = endOfLog(tail);
     this.#options = options;
     this.#runs = runs;
@@ -193,7 +197,7 @@ class JetstreamLog implements StreamLog {
     // an unknown outcome.
     this.#claim ??= {
       epoch: this.#options.epoch,
-      writer: random.bytes(writerIdBytes),
+      writer: random.bytes(WRITER_ID_BYTES),
       expectedFence: this.#runs.newest.sequence,
     };
     const tail = await takeOverStream(stream, clock, this.#claim).catch((error: unknown) => {

@@ -5,9 +5,9 @@ import { must } from "../../base/assert.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { openStreamLog } from "./jetstream-log.ts";
+import { openJetstreamLog } from "./jetstream-log.ts";
 import { isDivergedHistoryError, streamHasRecord } from "./local-history.ts";
-import type { LocalHistory, RecordIdentity } from "./local-history.ts";
+import type { LocalRecordHistory, RecordIdentity } from "./local-history.ts";
 
 /** A stream with three records, which then loses the third. */
 async function afterLoss() {
@@ -17,8 +17,12 @@ async function afterLoss() {
   const stream = servers.connect({ clock, random, faults: noFaults });
   const marks: RecordIdentity[] = [];
   const write = async (texts: readonly string[], newest?: RecordIdentity): Promise<void> => {
-    const history: LocalHistory = { newest, add: (mark) => marks.push(mark), save: async () => {} };
-    const log = await openStreamLog({ stream, clock, random, epoch: epoch(1), history });
+    const history: LocalRecordHistory = {
+      newest,
+      add: (mark) => marks.push(mark),
+      save: async () => {},
+    };
+    const log = await openJetstreamLog({ stream, clock, random, epoch: epoch(1), history });
     for (const text of texts) {
       const chunks = [Buffer.from(text)];
       await log.append({ index: logIndex(log.head + 1), time: 1, epoch: epoch(1), chunks });

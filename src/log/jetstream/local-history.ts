@@ -10,8 +10,8 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { loadFencedRunsFromTail } from "./fenced-runs.ts";
-import type { FencedRuns } from "./fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "./fenced-runs.ts";
+import type { RecordSequenceMap } from "./fenced-runs.ts";
 import { fetchMessage } from "./fetch-message.ts";
 import { decodeRecordMessage } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
@@ -28,7 +28,7 @@ export interface RecordIdentity extends RecordIndexAndCrc {
 /**
  * The node's own record history, as the stream's readers and writers use it (cluster/history.ts).
  */
-export interface LocalHistory {
+export interface LocalRecordHistory {
   /**
    * The newest record that the node has received, if any. The node's rows contain nothing newer.
    */
@@ -47,23 +47,23 @@ export interface LocalHistory {
  * ends before the record, possibly because a lagging server replied. "trimmed" means that the
  * stream begins after the record, so the rows must be copied from another node.
  */
-export type HistoryComparison = "same" | "shorter" | "trimmed";
+export type StreamHistoryComparison = "same" | "shorter" | "trimmed";
 
-export interface ObservedStream {
+export interface StreamWithTailState {
   readonly stream: ShardStream;
   readonly clock: Clock;
   readonly tail: StreamTail;
-  readonly runs: FencedRuns | undefined;
+  readonly runs: RecordSequenceMap | undefined;
 }
 
 /**
  * Compares the node's newest record with the stream. Throws an error that hasDiverged() recognizes
  * if the histories definitely differ, or UNAVAILABLE.
  */
-export async function compareHistory(
+export async function compareHistoryWithStream(
   own: RecordIdentity,
-  seen: ObservedStream,
-): Promise<HistoryComparison> {
+  seen: StreamWithTailState,
+): Promise<StreamHistoryComparison> {
   const { stream, clock, tail, runs } = seen;
   const end = endOfLog(tail);
   if (end.index < own.index) {
@@ -89,9 +89,9 @@ export async function compareHistory(
 /** Returns whether the stream contains this record or has trimmed it, according to one server. */
 export async function streamHasRecord(stream: ShardStream, clock: Clock, own: RecordIdentity) {
   const tail = await readTail(stream, clock);
-  const runs = await loadFencedRunsFromTail(stream, clock, tail);
+  const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
   try {
-    return (await compareHistory(own, { stream, clock, tail, runs })) !== "shorter";
+    return (await compareHistoryWithStream(own, { stream, clock, tail, runs })) !== "shorter";
   } catch (error) {
     if (isDivergedHistoryError(error)) return false;
     throw error;

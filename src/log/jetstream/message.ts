@@ -11,7 +11,7 @@ import { CronosError } from "../../base/errors.ts";
 import { describeChainMismatch, decodeRecord } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import { decodeFence } from "./fence.ts";
-import type { Fence } from "./fence.ts";
+import type { WriterFence } from "./fence.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 
 /** A decoded record with its stream sequence and the sequence of its fence. */
@@ -50,18 +50,21 @@ export function decodeRecordMessage(stream: ShardStream, message: StreamMessage)
 }
 
 /** Returns the reason why `record` cannot follow `before`, or undefined if it can. */
-export function recordChainProblem(record: StreamRecord, before: StreamRecord): string | undefined {
+export function findRecordChainError(
+  record: StreamRecord,
+  before: StreamRecord,
+): string | undefined {
   return describeChainMismatch(record, { index: before.record.index, crc: before.crc });
 }
 
 /** Returns whether the message claims to be a fence; decodeFenceMessage() verifies it. */
-export function isFence(message: StreamMessage): boolean {
+export function isFenceMessage(message: StreamMessage): boolean {
   return message.fence === 0 && message.data.length > 0;
 }
 
 /** Decodes a message as a fence. Throws CORRUPTION if it is not a valid fence. */
-export function decodeFenceMessage(stream: ShardStream, message: StreamMessage): Fence {
-  const fence = isFence(message) ? decodeFence(message.data) : undefined;
+export function decodeFenceMessage(stream: ShardStream, message: StreamMessage): WriterFence {
+  const fence = isFenceMessage(message) ? decodeFence(message.data) : undefined;
   if (fence === undefined || fence.sequence !== message.sequence) {
     throw streamCorruptionError(stream.name, message.sequence, "a fence was expected");
   }

@@ -21,7 +21,7 @@ export interface NatsAddress {
 }
 
 /** Parses an address. Returns undefined if it is invalid. */
-export function readNatsAddress(text: string): NatsAddress | undefined {
+export function parseNatsAddress(text: string): NatsAddress | undefined {
   const parts = pattern.exec(text);
   if (parts === null) return undefined;
   const [, protocol, first = "", second, place = ""] = parts;
@@ -41,7 +41,7 @@ export function readNatsAddress(text: string): NatsAddress | undefined {
 }
 
 export function isNatsAddress(text: string): boolean {
-  return readNatsAddress(text) !== undefined;
+  return parseNatsAddress(text) !== undefined;
 }
 
 /** Removes the user, password or token from an address, so that it is safe to display. */
@@ -62,7 +62,7 @@ export function redactNatsAddresses(text: string): string {
 }
 
 /** Returns "host:port" for a valid address, which is how the NATS client names the server. */
-export function hostAndPort(text: string): string {
-  const place = readNatsAddress(text)?.place ?? redactNatsAddress(text);
-  return /:\d+$/.test(place) ? place : `${place}:4222`;
+export function natsHostAndPort(text: string): string {
+  const endpoint = parseNatsAddress(text)?.place ?? redactNatsAddress(text);
+  return /:\d+$/.test(endpoint) ? endpoint : `${endpoint}:4222`;
 }

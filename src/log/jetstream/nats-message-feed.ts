@@ -14,7 +14,7 @@ import { createInbox } from "@nats-io/transport-node";
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { fenceHeader } from "./nats-message.ts";
+import { fenceSequenceHeaderName } from "./nats-message.ts";
 import type { MessageFeed, StreamMessage } from "./shard-stream.ts";
 
 /** The limits of one batch request. A single message can be as large as 8 MB. */
@@ -29,7 +29,7 @@ const nsPerMs = 1_000_000;
 /** The status code of a heartbeat, which only confirms that the request is still pending. */
 const heartbeatCode = 100;
 /** The status codes which mean that no message arrived before the request expired. */
-const quietCodes: ReadonlySet<number> = new Set([404, 408]);
+const requestExpiredCodes: ReadonlySet<number> = new Set([404, 408]);
 /** Matches the status texts which mean that a batch is complete or has reached its byte limit. */
 const fullBatch = /maxbytes|batch completed/i;
 
@@ -51,15 +51,15 @@ export class NatsMessageFeed implements MessageFeed {
   #countLeft = 0;
   #bytesLeft = 0;
   /** Whether a request has expired while waiting for messages. */
-  #isQuiet = false;
+  #hasRequestExpired = false;
   #failure: CronosError | undefined;
   #wake: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(connection: NatsConnection, manager: JetStreamManager, place: FeedOptions) {
+  constructor(connection: NatsConnection, manager: JetStreamManager, options: FeedOptions) {
     this.#connection = connection;
     this.#manager = manager;
-    this.#options = place;
+    this.#options = options;
   }
 
   async next(): Promise<readonly StreamMessage[]> {
@@ -69,8 +69,8 @@ export class NatsMessageFeed implements MessageFeed {
     } catch (error) {
       throw this.#unavailable(isError(error) ? error.message : String(error), error);
     }
-    this.#isQuiet = false;
-    while (this.#arrived.length === 0 && !this.#isQuiet && !this.#isOver) {
+    this.#hasRequestExpired = false;
+    while (this.#arrived.length === 0 && !this.#hasRequestExpired && !this.#isOver) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -109,7 +109,7 @@ export class NatsMessageFeed implements MessageFeed {
     });
     this.#subscription = this.#connection.subscribe(createInbox(inboxPrefix), {
       callback: (error, message) => {
-        if (error === null) this.#take(message);
+        if (error === null) this.#receive(message);
         else this.#fail(error.message);
       },
     });
@@ -128,23 +128,23 @@ export class NatsMessageFeed implements MessageFeed {
     this.#connection.publish(subject, JSON.stringify(request), { reply });
   }
 
-  #take(message: Msg): void {
+  #receive(message: Msg): void {
     const { headers, data, reply } = message;
     const code = headers?.code ?? 0;
     if (code === heartbeatCode) return;
     if (code > 0) {
       const text = headers?.description ?? "";
-      const isQuiet = quietCodes.has(code);
+      const isQuiet = requestExpiredCodes.has(code);
       if (!isQuiet && !fullBatch.test(text)) return this.#fail(`${code} ${text}`);
       this.#countLeft = 0;
-      if (isQuiet) this.#isQuiet = true;
+      if (isQuiet) this.#hasRequestExpired = true;
       else this.#requestBatch();
     } else {
       this.#countLeft--;
       this.#bytesLeft -= data.length;
       this.#arrived.push({
         sequence: sequenceOf(reply ?? ""),
-        fence: Number(headers?.get(fenceHeader)) || 0,
+        fence: Number(headers?.get(fenceSequenceHeaderName)) || 0,
         data: Buffer.from(data.buffer, data.byteOffset, data.byteLength),
       });
       // Apply backpressure: stop requesting while a slow reader has a full batch buffered.

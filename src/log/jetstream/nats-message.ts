@@ -1,2 +1,2 @@
 /** The NATS header that holds the sequence of the fence under which a record was written. */
-export const fenceHeader = "Cronosdb-Fence";
+export const fenceSequenceHeaderName = "Cronosdb-Fence";

@@ -13,10 +13,10 @@ import { CronosError } from "../../base/errors.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { inboxPrefixOf } from "./cluster-name.ts";
 import type { ClusterNameOptions } from "./cluster-name.ts";
-import { ensureStream, isStreamMissing, missingStreamsText } from "./ensure-stream.ts";
+import { ensureStream, isStreamMissing, missingStreamsMessage } from "./ensure-stream.ts";
 import type { EnsureStreamDependencies } from "./ensure-stream.ts";
 import { NatsMessageFeed } from "./nats-message-feed.ts";
-import { fenceHeader } from "./nats-message.ts";
+import { fenceSequenceHeaderName } from "./nats-message.ts";
 import { publishOutcomeOfError } from "./publish-outcome.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "./shard-stream.ts";
 import type {
@@ -71,17 +71,21 @@ export class NatsShardStream implements ShardStream {
   readonly #warn: EnsureStreamDependencies["warn"];
   #wasMissing = false;
 
-  private constructor(connection: NatsConnection, manager: JetStreamManager, place: OpenedStream) {
-    this.name = streamNameOf(place.shard, place);
-    this.dataBytesMax = place.dataBytesMax;
-    this.madeAt = place.madeAt;
-    this.#subject = logSubjectOf(place.shard, place);
-    this.#inboxPrefix = inboxPrefixOf(place);
+  private constructor(
+    connection: NatsConnection,
+    manager: JetStreamManager,
+    location: OpenedStream,
+  ) {
+    this.name = streamNameOf(location.shard, location);
+    this.dataBytesMax = location.dataBytesMax;
+    this.madeAt = location.madeAt;
+    this.#subject = logSubjectOf(location.shard, location);
+    this.#inboxPrefix = inboxPrefixOf(location);
     this.#connection = connection;
     this.#publisher = jetstream(connection);
     this.#manager = manager;
-    this.#publishMsMax = PUBLISH_TIMEOUTS * place.timeoutMs;
-    this.#warn = place.warn;
+    this.#publishMsMax = PUBLISH_TIMEOUTS * location.timeoutMs;
+    this.#warn = location.warn;
   }
 
   /**
@@ -114,7 +118,7 @@ export class NatsShardStream implements ShardStream {
 
   async publish(sequence: number, fence: number, data: Uint8Array): Promise<PublishOutcome> {
     const ours = headers();
-    if (fence > 0) ours.set(fenceHeader, String(fence));
+    if (fence > 0) ours.set(fenceSequenceHeaderName, String(fence));
     try {
       const expect = { lastSequence: sequence - 1 };
       const options = { headers: ours, expect, timeout: this.#publishMsMax };
@@ -136,8 +140,8 @@ export class NatsShardStream implements ShardStream {
   }
 
   follow(sequence: number): MessageFeed {
-    const place = { stream: this.name, sequence, inboxPrefix: this.#inboxPrefix };
-    return new NatsMessageFeed(this.#connection, this.#manager, place);
+    const location = { stream: this.name, sequence, inboxPrefix: this.#inboxPrefix };
+    return new NatsMessageFeed(this.#connection, this.#manager, location);
   }
 
   async state(): Promise<StreamState> {
@@ -164,7 +168,7 @@ export class NatsShardStream implements ShardStream {
       // Warn here, because callers assume that UNAVAILABLE means an election and retry silently.
       if (isStreamMissing(error) && !this.#wasMissing) {
         this.#wasMissing = true;
-        this.#warn?.(missingStreamsText([this.name]));
+        this.#warn?.(missingStreamsMessage([this.name]));
       }
       const text = isError(error) ? error.message : String(error);
       throw new CronosError("UNAVAILABLE", `Stream ${this.name}: cannot ${what}: ${text}`, {
@@ -178,7 +182,7 @@ export class NatsShardStream implements ShardStream {
 function streamMessage({ seq, header, data }: StoredMsg): StreamMessage {
   return {
     sequence: seq,
-    fence: Number(header.get(fenceHeader)) || 0,
+    fence: Number(header.get(fenceSequenceHeaderName)) || 0,
     data: Buffer.from(data.buffer, data.byteOffset, data.byteLength),
   };
 }

@@ -3,7 +3,7 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { LogPosition } from "../segments/segment-format.ts";
 import { fetchMessage } from "./fetch-message.ts";
-import { loadFencedRunsFromTail } from "./fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "./fenced-runs.ts";
 import { decodeRecordMessage } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
@@ -27,7 +27,7 @@ export async function positionInStream(
   const tail = await readTail(stream, clock);
   const newest = endOfLog(tail).index;
   if (tail.head?.record.index === index) return { position: positionOf(tail.head), newest };
-  const runs = await loadFencedRunsFromTail(stream, clock, tail);
+  const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
   if (runs === undefined || index < runs.first || index > newest) {
     return { position: undefined, newest };
   }

@@ -4,8 +4,8 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessages } from "./fetch-message.ts";
-import type { FencedRuns } from "./fenced-runs.ts";
-import { decodeRecordMessage, streamCorruptionError, recordChainProblem } from "./message.ts";
+import type { RecordSequenceMap } from "./fenced-runs.ts";
+import { decodeRecordMessage, streamCorruptionError, findRecordChainError } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 
@@ -16,7 +16,7 @@ import type { ShardStream } from "./shard-stream.ts";
 export async function* readRecords(
   stream: ShardStream,
   clock: Clock,
-  range: { readonly runs: FencedRuns; readonly from: LogIndex; readonly to: LogIndex },
+  range: { readonly runs: RecordSequenceMap; readonly from: LogIndex; readonly to: LogIndex },
 ): AsyncGenerator<StreamRecord, void, undefined> {
   const { runs, from, to } = range;
   // Start one record early, so that the first requested record is also checked against its
@@ -52,7 +52,7 @@ function positionProblem(
   if (record.fence !== place.fence) {
     return `record was written under the fence at ${record.fence}, not ${place.fence}`;
   }
-  if (place.before !== undefined) return recordChainProblem(record, place.before);
+  if (place.before !== undefined) return findRecordChainError(record, place.before);
   if (record.record.index === place.index) return undefined;
   return `index is ${record.record.index}, not ${place.index}`;
 }

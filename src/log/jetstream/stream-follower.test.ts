@@ -8,7 +8,7 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Log } from "../log.ts";
-import { openStreamLog } from "./jetstream-log.ts";
+import { openJetstreamLog } from "./jetstream-log.ts";
 import { StreamFollower } from "./stream-follower.ts";
 
 const clock = new SimulatedClock();
@@ -17,7 +17,7 @@ const calm = { clock, random, faults: noFaults };
 
 async function write(stream: SimulatedStream, count: number): Promise<Log> {
   const options = { stream: stream.connect(calm), clock, random, epoch: epoch(1) };
-  const log = await untilSettled(clock, openStreamLog(options));
+  const log = await untilSettled(clock, openJetstreamLog(options));
   const last = log.head + count;
   for (let index = log.head + 1; index <= last; index++) {
     const chunks = [Buffer.from(`body ${index}`)];

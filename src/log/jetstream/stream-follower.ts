@@ -17,17 +17,21 @@ import type { Clock } from "../../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LogRecord } from "../log.ts";
 import { SEQUENCES_PER_FENCE } from "./fence.ts";
-import { loadFencedRunsFromTail } from "./fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "./fenced-runs.ts";
 import {
   decodeFenceMessage,
-  isFence,
+  isFenceMessage,
   decodeRecordMessage,
   streamCorruptionError,
-  recordChainProblem,
+  findRecordChainError,
 } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
-import { compareHistory, streamEndsEarlyError, recordIdentityOf } from "./local-history.ts";
-import type { LocalHistory } from "./local-history.ts";
+import {
+  compareHistoryWithStream,
+  streamEndsEarlyError,
+  recordIdentityOf,
+} from "./local-history.ts";
+import type { LocalRecordHistory } from "./local-history.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
@@ -48,7 +52,7 @@ export interface StreamFollowerOptions {
    * The records that this node has applied. If set, following fails unless the stream continues
    * them.
    */
-  readonly history?: LocalHistory | undefined;
+  readonly history?: LocalRecordHistory | undefined;
   /** Called when the stream is confirmed to continue the node's history. */
   readonly onFound?: () => void;
 }
@@ -176,9 +180,9 @@ export class StreamFollower {
     try {
       const tail = await readTail(stream, clock);
       const head = endOfLog(tail).index;
-      const runs = await loadFencedRunsFromTail(stream, clock, tail);
+      const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
       const own = history?.newest;
-      const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
+      const found = own && (await compareHistoryWithStream(own, { stream, clock, tail, runs }));
       if (found === "shorter" || from > head + 1) {
         return this.#isBehind(Math.max(own?.index ?? 0, from - 1), head);
       }
@@ -244,7 +248,7 @@ function follow(
   place.sequence++;
   // Skip the void sequences after a fence, which never hold records.
   if (place.fence > 0 && sequence < place.fence + SEQUENCES_PER_FENCE) return undefined;
-  if (isFence(message)) {
+  if (isFenceMessage(message)) {
     const fence = decodeFenceMessage(stream, message);
     // If the stream starts after the wanted record, as for a migrated database, report the record
     // as trimmed, so that the earlier rows are copied from another node.
@@ -274,7 +278,7 @@ function recordProblem(record: StreamRecord, place: FollowPosition): string | un
   if (record.fence !== place.fence) {
     return `record under the fence at ${record.fence}, where that at ${place.fence} holds`;
   }
-  if (place.before !== undefined) return recordChainProblem(record, place.before);
+  if (place.before !== undefined) return findRecordChainError(record, place.before);
   const { index } = record.record;
   return index === place.index ? undefined : `record ${index}, expected ${place.index}`;
 }

@@ -7,7 +7,7 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Log } from "../log.ts";
-import { openStreamLog } from "./jetstream-log.ts";
+import { openJetstreamLog } from "./jetstream-log.ts";
 import { readTail } from "./stream-tail.ts";
 
 const clock = new SimulatedClock();
@@ -30,7 +30,7 @@ async function streamOf(count: number): Promise<SimulatedStream> {
 }
 
 function reopen(stream: SimulatedStream, use: (log: Log) => Promise<void>): Promise<void> {
-  const opening = openStreamLog({ stream: connect(stream), clock, random, epoch: epoch(1) });
+  const opening = openJetstreamLog({ stream: connect(stream), clock, random, epoch: epoch(1) });
   return untilSettled(clock, opening.then(use));
 }
 

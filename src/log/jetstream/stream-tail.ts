@@ -12,14 +12,14 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import { SEQUENCES_PER_FENCE } from "./fence.ts";
-import type { Fence } from "./fence.ts";
+import type { WriterFence } from "./fence.ts";
 import { fetchMessage, fetchMessages } from "./fetch-message.ts";
 import {
   decodeFenceMessage,
-  isFence,
+  isFenceMessage,
   decodeRecordMessage,
   streamCorruptionError,
-  recordChainProblem,
+  findRecordChainError,
 } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
@@ -30,7 +30,7 @@ export interface StreamTail {
   /** Sequence of the newest fence; 0 in a new stream. */
   readonly fenceSequence: number;
   /** The newest fence; undefined in a new stream, or when it was trimmed away. */
-  readonly fence: Fence | undefined;
+  readonly fence: WriterFence | undefined;
   /** The newest record; undefined when there was none yet. */
   readonly head: StreamRecord | undefined;
 }
@@ -58,7 +58,7 @@ export async function readTail(stream: ShardStream, clock: Clock): Promise<Strea
   if (newest.length === 0) {
     throw streamCorruptionError(stream.name, lastSequence, "the newest message was purged");
   }
-  const fenceMessage = newest.find(isFence);
+  const fenceMessage = newest.find(isFenceMessage);
   if (fenceMessage !== undefined) {
     const fence = decodeFenceMessage(stream, fenceMessage);
     const head = await headOfFence(stream, clock, fence);
@@ -97,7 +97,7 @@ function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): S
     // Skip the sequences directly after the fence, which never hold records.
     if (message.sequence < fence + SEQUENCES_PER_FENCE) continue;
     const record = decodeRecordMessage(stream, message);
-    const problem = head === undefined ? undefined : recordChainProblem(record, head);
+    const problem = head === undefined ? undefined : findRecordChainError(record, head);
     if (problem !== undefined) throw streamCorruptionError(stream.name, message.sequence, problem);
     head = record;
   }
@@ -113,7 +113,7 @@ function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): S
 async function headOfFence(
   stream: ShardStream,
   clock: Clock,
-  fence: Fence,
+  fence: WriterFence,
 ): Promise<StreamRecord | undefined> {
   if (fence.headSequence === 0) return undefined;
   const head = decodeRecordMessage(stream, await fetchMessage(stream, clock, fence.headSequence));
@@ -129,7 +129,7 @@ async function fenceOfHead(
   stream: ShardStream,
   clock: Clock,
   { head, firstSequence }: { head: StreamRecord; firstSequence: number },
-): Promise<Fence | undefined> {
+): Promise<WriterFence | undefined> {
   if (head.fence < firstSequence) return undefined;
   const fence = decodeFenceMessage(stream, await fetchMessage(stream, clock, head.fence));
   if (streamSequenceOfRecord(fence, head.record.index) === head.sequence) return fence;

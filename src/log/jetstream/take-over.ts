@@ -18,7 +18,7 @@ import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { encodeFence, SEQUENCES_PER_FENCE } from "./fence.ts";
-import type { Fence } from "./fence.ts";
+import type { WriterFence } from "./fence.ts";
 import { isTransientReadError } from "./fetch-message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
@@ -50,7 +50,7 @@ export interface WriterClaim {
 
 /** The tail of a stream that was taken over: its newest fence is the caller's. */
 export interface ClaimedStreamTail extends StreamTail {
-  readonly fence: Fence;
+  readonly fence: WriterFence;
 }
 
 /**
@@ -86,7 +86,7 @@ export async function takeOverStream(
   }
 }
 
-function ownFence({ fence }: StreamTail, { writer }: WriterClaim): Fence | undefined {
+function ownFence({ fence }: StreamTail, { writer }: WriterClaim): WriterFence | undefined {
   return fence !== undefined && Buffer.compare(fence.writer, writer) === 0 ? fence : undefined;
 }
 

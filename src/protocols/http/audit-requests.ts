@@ -3,7 +3,7 @@ import type { FastifyRequest } from "fastify";
 import type { AuditEntry, AuditActor } from "../../engine/auth/audit-log.ts";
 import { withEventAuditing } from "../../engine/operations/audited-events.ts";
 import { formatAuditFields } from "../../engine/operations/audit-texts.ts";
-import { hiddenText } from "../../engine/operations/payload-permissions.ts";
+import { redactedTextPlaceholder } from "../../engine/operations/payload-permissions.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUserName } from "../../engine/auth/users.ts";
 import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
@@ -41,7 +41,7 @@ function taskEntry(
       task: id,
       action,
       ...filter,
-      text: filter.text && hiddenText,
+      text: filter.text && redactedTextPlaceholder,
     });
     return { operation: `${verb} task`, topic, group, ids, detail };
   };

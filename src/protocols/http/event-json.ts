@@ -30,7 +30,7 @@ import {
   string,
 } from "./schema.ts";
 import type { ValueOf } from "./schema.ts";
-import { hiddenPayload } from "../../engine/operations/payload-permissions.ts";
+import { redactedPayloadPlaceholder } from "../../engine/operations/payload-permissions.ts";
 import { scheduleRunOutcomes } from "../../models/events/schedules/past-runs.ts";
 
 export const eventIdCharsMax = 128;
@@ -284,7 +284,7 @@ export function decodeBase64Field(base64: string, field: string): Buffer {
 }
 
 function payloadFieldsOf(payload: Uint8Array): PayloadFields<string> {
-  if (payload === hiddenPayload) return {};
+  if (payload === redactedPayloadPlaceholder) return {};
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
   if (isUtf8(bytes)) return { payload: bytes.toString() };
   return { payloadBase64: bytes.toString("base64") };

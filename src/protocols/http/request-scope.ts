@@ -18,7 +18,7 @@ import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../engine/auth/read-only.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import { userPrincipal } from "../../engine/series/access/series-principal.ts";
+import { principalForAccount } from "../../engine/series/access/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
 import type { RequestSenderAndTarget } from "../../engine/limits/limits.ts";
@@ -93,7 +93,10 @@ function withSender({ method }: Route, request: FastifyRequest, backend: HttpBac
   const hasKey = method === "GET" && credentials.kind === "key";
   const sender = hasKey ? seriesAccess?.authenticate(credentials, client) : undefined;
   if (typeof sender === "object") return { ...backend, sender };
-  return { ...backend, sender: userPrincipal(authenticateHeader(users, authorization, client)) };
+  return {
+    ...backend,
+    sender: principalForAccount(authenticateHeader(users, authorization, client)),
+  };
 }
 
 /** Returns a backend that enforces the account's permissions. */

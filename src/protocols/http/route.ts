@@ -11,8 +11,8 @@ import type { ApiKeyOperations } from "../../engine/operations/guarded-series-ke
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
-import type { OperationArguments, Operation } from "../../engine/operations/operation.ts";
-import type { SeriesAccess } from "../../engine/operations/series-access.ts";
+import type { OperationArguments, OperationDefinition } from "../../engine/operations/operation.ts";
+import type { SeriesAccessControl } from "../../engine/operations/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { LoginSession } from "../../engine/auth/logins.ts";
 import type { UserStore } from "../../engine/auth/users.ts";
@@ -32,7 +32,7 @@ import { object } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
 import type { ConnectionlessCommands } from "../resp/connectionless-commands.ts";
-import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
+import type { WebhookManager } from "../../engine/webhooks/webhooks.ts";
 import type { ShardControl } from "../../sharding/shard-control.ts";
 
 /** The operations that the subscribe and acknowledge routes use. */
@@ -57,7 +57,7 @@ export interface HttpBackend {
   readonly seriesKeys?: ApiKeyOperations;
   /** The access control for time series. If omitted, every client may manage API keys. */
   readonly seriesAccess?: Pick<
-    SeriesAccess,
+    SeriesAccessControl,
     "authenticate" | "verify" | "sees" | "principalOf" | "isProtected" | "queryCallerOf"
   >;
   /** The registry of running time-series queries, if the server has time series. */
@@ -70,7 +70,7 @@ export interface HttpBackend {
   readonly encoded: ConsumersApi;
   /** The service for backlogs, searches and bulk tasks, if the server has one. */
   readonly monitors?: Pick<MonitorService, "of"> | undefined;
-  readonly webhooks?: Pick<Webhooks, "list" | "put" | "delete"> | undefined;
+  readonly webhooks?: Pick<WebhookManager, "list" | "put" | "delete"> | undefined;
   /** Returns the Redis commands, which are loaded on first use. */
   commands?(): Promise<ConnectionlessCommands>;
   /** The document service, if the server has one. */
@@ -202,7 +202,7 @@ export interface Route<P = unknown, Q = unknown, B = unknown> {
    * The engine operation that the route runs. Omitted if the route concerns the server or checks
    * permissions itself.
    */
-  readonly operation?: Operation;
+  readonly operation?: OperationDefinition;
   /**
    * Extracts the operation's arguments that determine whether it writes and which data it accesses.
    */

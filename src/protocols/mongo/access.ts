@@ -3,7 +3,7 @@ import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminAccessRequest } from "../../engine/auth/admin-request.ts";
 import { allowReplicaSetCommandsRule } from "../../engine/auth/roles.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
-import type { Operation, OperationScope } from "../../engine/operations/operation.ts";
+import type { OperationDefinition, OperationScope } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { CommandCall, OperationsOfCall, MongoCommand, OperationCall } from "./command.ts";
 
@@ -17,11 +17,11 @@ export function commandScope({ args }: CommandCall): OperationScope {
   return { namespace: args.database, bucket };
 }
 
-export function collectionOperation(operation: Operation): OperationsOfCall {
+export function collectionOperation(operation: OperationDefinition): OperationsOfCall {
   return (call) => [{ ...commandScope(call), operation }];
 }
 
-export function databaseOperation(operation: Operation): OperationsOfCall {
+export function databaseOperation(operation: OperationDefinition): OperationsOfCall {
   return ({ args }) => [{ namespace: args.database, operation }];
 }
 
@@ -43,7 +43,7 @@ export function withAccessDetails(
   more: Partial<AccessRequest>,
 ): OperationCall {
   const { operation } = call;
-  const needs: Operation["needs"] = (args, place) => {
+  const needs: OperationDefinition["needs"] = (args, place) => {
     return operation.needs(args, place).map((each, at) => (at === 0 ? { ...each, ...more } : each));
   };
   return { ...call, operation: { writes: operation.writes, needs } };

@@ -3,7 +3,7 @@ import type { AccessDenial } from "../../engine/auth/access-request.ts";
 import { isPasswordless } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -53,7 +53,7 @@ export class MongoClient implements Client {
   /** The engine session of the last command outside a transaction. */
   session: Session;
   /** The engine context of the last command. */
-  callContext: CallContext | undefined;
+  callContext: SessionCallContext | undefined;
   /** The command in progress, if any. */
   running: RunningCommand | undefined;
   /**

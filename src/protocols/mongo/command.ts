@@ -6,10 +6,10 @@ import type { Timestamp } from "../../bson/types.ts";
 import type { MaybePromise, RetryableWriteAttempt } from "../../engine/documents/documents-api.ts";
 import type {
   OperationArguments,
-  Operation,
+  OperationDefinition,
   OperationScope,
 } from "../../engine/operations/operation.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { MongoClient } from "./client.ts";
 import type { CommandReply } from "./request/reply.ts";
 import type { CommandArguments } from "./request/arguments.ts";
@@ -20,7 +20,7 @@ export interface CommandCall {
   readonly client: MongoClient;
   readonly args: CommandArguments;
   /** The engine context for the command's database and, if there is one, its transaction. */
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   /** The client's session, if the command is part of a transaction. */
   readonly transaction: ClientSession | undefined;
   /** The identity of a retryable write. retryableStatementId() adds the index of each statement. */
@@ -39,7 +39,7 @@ export interface CommandLookup {
 
 /** An operation that a command runs. */
 export interface OperationCall extends OperationScope {
-  readonly operation: Pick<Operation, "needs" | "writes">;
+  readonly operation: Pick<OperationDefinition, "needs" | "writes">;
   readonly args?: OperationArguments;
 }
 

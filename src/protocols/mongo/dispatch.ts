@@ -10,7 +10,7 @@ import { readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { changeStreamScope } from "../../engine/operations/pipeline-resources.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
@@ -109,7 +109,7 @@ function resumable(error: unknown, args: CommandArguments): unknown {
 interface CommandOutcome {
   readonly document: Buffer;
   /** The context that tracks the command's reads and writes. */
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly isCut?: boolean | undefined;
 }
 
@@ -356,7 +356,7 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
  * Switches the session to the command's database and returns its context. A database whose
  * namespace does not exist is empty.
  */
-function bind(session: Session, { database }: CommandArguments): CallContext {
+function bind(session: Session, { database }: CommandArguments): SessionCallContext {
   if (session.namespaceName !== database) {
     checkDatabaseName(database);
     session.enterNamespace(database);

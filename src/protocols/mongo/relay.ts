@@ -15,7 +15,7 @@ import { encodeDocument } from "../../bson/write.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { openNamespaceContext } from "../../sharding/documents/documents-host.ts";
 import { isUnlimited } from "./admit-call.ts";
 import { MongoClient } from "./client.ts";
@@ -51,7 +51,7 @@ export class MongoCommandRelay {
   readonly #link: RelayLink;
   /** The clients of other processes, by process and id. */
   readonly #proxiedClients = createPerShardArray(() => new Map<number, MongoClient>());
-  readonly #contextIn: (database: string) => CallContext;
+  readonly #contextIn: (database: string) => SessionCallContext;
 
   constructor(server: MongoServer, link: RelayLink, dispatch: Dispatch) {
     this.#link = link;

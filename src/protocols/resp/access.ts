@@ -4,7 +4,7 @@
  */
 import { keyFromBytes } from "../../base/key.ts";
 import type { AccessRequest, AccessDenial } from "../../engine/auth/access-request.ts";
-import { consumePermissions } from "../../engine/operations/event-operations.ts";
+import { permissionsImplyingConsume } from "../../engine/operations/event-operations.ts";
 import { beginExclusiveAccessRequest } from "../../engine/auth/exclusive-request.ts";
 import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
 import type { CommandAccessTraits } from "../../engine/auth/key-use.ts";
@@ -20,7 +20,7 @@ import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { commandKeys } from "./command-keys.ts";
 import { isKeyword } from "./commands/arguments.ts";
 import { permissionsByCommand } from "./event-request.ts";
-import { redisCategoriesByCommand } from "../../engine/operations/redis-categories.ts";
+import { redisAclCategoriesByCommand } from "../../engine/operations/redis-categories.ts";
 import { ReplyError } from "./reply-error.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 
@@ -127,7 +127,7 @@ function additionalPermissions({ spec, args }: CommandAttempt): readonly AccessR
  * Whether ACL rules may restrict the command by its first argument. Only Redis commands allow this.
  */
 export function supportsFirstArgumentRules({ name, subcommands }: CommandSpec): boolean {
-  return subcommands === undefined && redisCategoriesByCommand.has(name);
+  return subcommands === undefined && redisAclCategoriesByCommand.has(name);
 }
 
 function requestFor(wish: CommandAttempt): AccessRequest {
@@ -150,7 +150,7 @@ function requestFor(wish: CommandAttempt): AccessRequest {
     channels: isPubSub ? channelsOf(name, args) : [],
     arePatterns: name === "psubscribe",
     ...namespacesOf(asked, wish),
-    ...(command === "event.unsubscribe" ? consumePermissions : {}),
+    ...(command === "event.unsubscribe" ? permissionsImplyingConsume : {}),
   };
 }
 

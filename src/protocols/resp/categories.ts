@@ -2,12 +2,12 @@
  * Determines the ACL categories of a command (@read, @write, @fast …). Redis commands have the same
  * categories as in Redis. For CronosDB's commands they are derived from the flags and the group.
  */
-import { observerCategories } from "../../engine/operations/payload-permissions.ts";
-import { rulesByCommand } from "../../engine/operations/table.ts";
+import { observerAclCategories } from "../../engine/operations/payload-permissions.ts";
+import { aclRulesByCommand } from "../../engine/operations/table.ts";
 import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
 import {
-  redisCategoriesByCommand,
-  redisCategories,
+  redisAclCategoriesByCommand,
+  redisAclCategories,
 } from "../../engine/operations/redis-categories.ts";
 import { subcommandSpec, helpSubcommand } from "./subcommands.ts";
 
@@ -25,7 +25,7 @@ const harmless = new Set(["TICK"]);
 /** Returns the categories without the @, in a fixed order. Subcommands are named `command|word`. */
 export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly string[] {
   const name = spec.name.toLowerCase();
-  const known = redisCategoriesByCommand.get(name) ?? rulesByCommand.get(name)?.categories;
+  const known = redisAclCategoriesByCommand.get(name) ?? aclRulesByCommand.get(name)?.categories;
   if (known !== undefined) return known;
   const has = (flag: CommandSpec["flags"][number]): boolean => spec.flags.includes(flag);
   const categories: string[] = [];
@@ -58,7 +58,7 @@ export function isRuleCategory(name: string, table: CommandLookup): boolean {
 /** Returns the names of all categories. */
 export function allCategories(table: CommandLookup): ReadonlySet<string> {
   const own = commandsAndSubcommands(table).flatMap(categoriesOf);
-  return new Set([...redisCategories, ...observerCategories, ...own]);
+  return new Set([...redisAclCategories, ...observerAclCategories, ...own]);
 }
 
 /** Returns all commands, each followed by its subcommands as `command|word`. */

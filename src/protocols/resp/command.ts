@@ -5,7 +5,7 @@
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Key } from "../../base/key.ts";
 import type { DocumentService } from "../../engine/documents/documents.ts";
-import type { SeriesAccess } from "../../engine/operations/series-access.ts";
+import type { SeriesAccessControl } from "../../engine/operations/series-access.ts";
 import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { KeyRange } from "../../engine/auth/key-range.ts";
 import type { Account, UserStore } from "../../engine/auth/users.ts";
@@ -13,13 +13,13 @@ import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventPollingApi } from "../../engine/events/event-poll.ts";
 import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts";
-import type { OtherShards } from "../../engine/parts/other-shards.ts";
+import type { CrossShardServices } from "../../engine/parts/other-shards.ts";
 import type { KeyspaceEventPublisher } from "../../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
-import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
-import type { ScriptCall, LuaScripts } from "../../engine/scripts/scripts.ts";
+import type { QueryStreamManager } from "../../engine/series/standing/series-streams.ts";
+import type { ScriptCallRequest, LuaScriptService } from "../../engine/scripts/scripts.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -31,7 +31,7 @@ import type { KeyGroup } from "./key-groups.ts";
 import type { ReplyValue, ReplyWriter, RespVersion } from "./reply-writer.ts";
 import type { SessionAttributes } from "./session-attributes.ts";
 import type { Subscriptions } from "./subscriptions.ts";
-import type { ItemLimit } from "../../engine/operations/item-limit.ts";
+import type { CommandItemLimitOptions } from "../../engine/operations/item-limit.ts";
 
 /**
  * Runs a command. A handler writes exactly one reply or throws. A thrown ReplyError or CronosError
@@ -169,7 +169,7 @@ export interface CommandRouter {
    */
   run(command: CommandWithStats, reply: ReplyWriter): void | Promise<void>;
   /** Runs a script that turned out to need other shards. Resolves with its reply. */
-  runCrossShardScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer>;
+  runCrossShardScript(call: ScriptCallRequest, whole?: SingleShardScript): Promise<Buffer>;
   readonly waits: Shards["waits"];
   /** The shards of the database. A router that only serves stale reads omits this. */
   readonly shards?: Shards;
@@ -228,10 +228,10 @@ export interface CommandLookup {
 }
 
 /** The parts of an open database that the RESP server uses. */
-export interface RespEngine extends ItemLimit {
+export interface RespEngine extends CommandItemLimitOptions {
   readonly users: UserStore;
   readonly pubsub: PubSub;
-  readonly scripts: LuaScripts;
+  readonly scripts: LuaScriptService;
   /** The limits for the commands of scripts, which the client's own process cannot check. */
   readonly limits?: LimitEnforcer | undefined;
   readonly keyspaceEvents: KeyspaceEventPublisher;
@@ -252,12 +252,15 @@ export interface RespEngine extends ItemLimit {
   /** Whether the delivery is in progress on this shard, so that eventsIn() can ack or nack it. */
   isOpenDelivery(deliveryId: string): boolean;
   /** Access to the other shards, if the database is sharded. */
-  readonly shards?: Pick<OtherShards, "topics" | "locator"> | undefined;
+  readonly shards?: Pick<CrossShardServices, "topics" | "locator"> | undefined;
   /** The document service. Its operations take a session. */
   readonly documents: DocumentService;
   /** The service that opens streaming queries on time series. */
-  readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
-  readonly seriesAccess?: Pick<SeriesAccess, "authorizeQuery" | "connectionPrincipal" | "onChange">;
+  readonly seriesWork?: { readonly streams: Pick<QueryStreamManager, "open"> };
+  readonly seriesAccess?: Pick<
+    SeriesAccessControl,
+    "authorizeQuery" | "connectionPrincipal" | "onChange"
+  >;
 }
 
 /** The state that all connections of a listener share. */

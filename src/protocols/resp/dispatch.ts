@@ -5,7 +5,7 @@
  *   within the limits? ─ queued by MULTI? ─ handler
  */
 import { isCronosError } from "../../base/errors.ts";
-import { tooManyItemsError } from "../../engine/operations/item-limit.ts";
+import { findTooManyItemsError } from "../../engine/operations/item-limit.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isOutcomeUnknown } from "../../sharding/links/local-shard.ts";
 import { accessDenial, checkAccess } from "./access.ts";
@@ -164,7 +164,9 @@ function refusalOf(
   const { arity } = spec;
   if (arity >= 0 ? count !== arity : count < -arity) return arityError(spec.name);
   const { commandItemsMax: max = 0 } = client.server.engine;
-  return count > max ? tooManyItemsError(spec.name, countItems(spec, count - 1), max) : undefined;
+  return count > max
+    ? findTooManyItemsError(spec.name, countItems(spec, count - 1), max)
+    : undefined;
 }
 
 function unknownCommand(name: Buffer): ReplyError {

@@ -7,15 +7,15 @@ import {
 import { ruleCategoriesOf, commandsAndSubcommands } from "./categories.ts";
 import { commandTable } from "./commands.ts";
 import {
-  redisCategoriesByCommand,
-  redisCategories,
+  redisAclCategoriesByCommand,
+  redisAclCategories,
 } from "../../engine/operations/redis-categories.ts";
 
-test("redisCategoriesByCommand uses only valid categories, and marks each command fast or slow", () => {
+test("redisAclCategoriesByCommand uses only valid categories, and marks each command fast or slow", () => {
   const ofKill = ["admin", "connection", "dangerous", "slow"];
-  assert.deepEqual(redisCategoriesByCommand.get("client|kill"), ofKill);
-  for (const [name, categories] of redisCategoriesByCommand) {
-    for (const category of categories) assert.ok(redisCategories.includes(category), name);
+  assert.deepEqual(redisAclCategoriesByCommand.get("client|kill"), ofKill);
+  for (const [name, categories] of redisAclCategoriesByCommand) {
+    for (const category of categories) assert.ok(redisAclCategories.includes(category), name);
     assert.notEqual(categories.includes("fast"), categories.includes("slow"), name);
   }
 });
@@ -29,6 +29,6 @@ test("the commands and categories listed as absent are not implemented", () => {
   const used = new Set(all.flatMap(ruleCategoriesOf));
   assert.deepEqual(
     [...unimplementedCategories],
-    redisCategories.filter((name) => !used.has(name)),
+    redisAclCategories.filter((name) => !used.has(name)),
   );
 });

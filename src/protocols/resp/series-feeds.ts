@@ -4,9 +4,9 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import type { StreamItem } from "../../engine/series/standing/query-stream.ts";
+import type { QueryStreamItem } from "../../engine/series/standing/query-stream.ts";
 import type { ColumnType } from "../../influxql/column-type.ts";
-import type { SeriesChunk, Value } from "../../influxql/result.ts";
+import type { SeriesChunk, CellValue } from "../../influxql/result.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
@@ -21,7 +21,7 @@ const feeds = new WeakMap<RespClient, SeriesFeeds>();
 
 export class SeriesFeeds {
   readonly #client: RespClient;
-  readonly #open = new Map<string, AsyncIterableIterator<StreamItem>>();
+  readonly #open = new Map<string, AsyncIterableIterator<QueryStreamItem>>();
   readonly #writer = new ReplyWriter();
   #next = 1;
 
@@ -40,7 +40,7 @@ export class SeriesFeeds {
   }
 
   /** Starts pushing the warnings and then the rows. Returns the stream's name. */
-  start(items: AsyncIterableIterator<StreamItem>, warnings: readonly string[]): string {
+  start(items: AsyncIterableIterator<QueryStreamItem>, warnings: readonly string[]): string {
     const name = `stream-${this.#next++}`;
     this.#open.set(name, items);
     // Start pushing only after the command has replied with the stream's name.
@@ -59,7 +59,7 @@ export class SeriesFeeds {
     return items !== undefined;
   }
 
-  async #run(name: string, items: AsyncIterable<StreamItem>): Promise<void> {
+  async #run(name: string, items: AsyncIterable<QueryStreamItem>): Promise<void> {
     let reason = "the database is closing";
     try {
       for await (const item of items) {
@@ -80,7 +80,7 @@ export class SeriesFeeds {
     this.#send();
   }
 
-  #push(name: string, item: StreamItem): void {
+  #push(name: string, item: QueryStreamItem): void {
     const writer = this.#begin(item.kind === "gap" ? 3 : 4);
     writer.text(item.kind === "gap" ? "series.gap" : "series");
     writer.text(name);
@@ -126,7 +126,7 @@ function writeChunk(writer: ReplyWriter, { name, tags, columns, types, rows }: S
   }
 }
 
-function writeValue(writer: ReplyWriter, value: Value, type: ColumnType): void {
+function writeValue(writer: ReplyWriter, value: CellValue, type: ColumnType): void {
   if (value === null) writer.null();
   else if (typeof value === "string") writer.text(value);
   else if (typeof value === "boolean") writer.boolean(value);

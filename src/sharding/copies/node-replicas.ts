@@ -23,7 +23,7 @@ import { createRoutedKeys } from "../keys/routed-keys.ts";
 import type { WithCoordinator } from "../keys/routed-keys.ts";
 import { createRoutedZMap } from "../keys/routed-zmap.ts";
 import { isSlotMigrationComplete } from "../../engine/layout/rows.ts";
-import type { OtherShards } from "../../engine/parts/other-shards.ts";
+import type { CrossShardServices } from "../../engine/parts/other-shards.ts";
 import { ReplicaKeys } from "./replica-keys.ts";
 
 const readOnlyCalls = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
@@ -111,7 +111,7 @@ export class NodeReplicas {
     this.links.close();
   }
 
-  #asShards(): OtherShards {
+  #asShards(): CrossShardServices {
     const run: WithCoordinator = async (work) => work(this.keys);
     const keysOf = (namespace: string) => createRoutedKeys(run, namespace);
     const apart = () => Promise.reject(leaderOnlyError());

@@ -12,7 +12,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import {
   bucketMovedError,
@@ -44,7 +44,7 @@ const CONFLICT_MS_MAX = 250;
 
 /** A call's context, with the bucket's definition at the time the call was routed. */
 export interface BucketTarget {
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly namespace: string;
   readonly bucket: Bucket;
 }
@@ -64,7 +64,7 @@ export class BucketRoutes {
    * Runs a call on the bucket's shard, or passes it to `divided` if the bucket has several shards.
    */
   route<Name extends DocumentCallName>(
-    context: CallContext,
+    context: SessionCallContext,
     call: BucketPartCall<Name>,
     divided: (target: BucketTarget) => MaybePromise<DocumentResultOf<Name>>,
   ): MaybePromise<DocumentResultOf<Name>> {
@@ -88,7 +88,7 @@ export class BucketRoutes {
    * Looks up the bucket. Returns undefined if it does not exist or only the meta shard knows it.
    * Throws bucketMovedError() if the call cannot be routed now.
    */
-  find(context: CallContext, name: string): BucketTarget | undefined {
+  find(context: SessionCallContext, name: string): BucketTarget | undefined {
     if (!this.host.catalog.isCurrent) throw bucketMovedError(name);
     const bucket = currentBucket(this.host, context, name);
     if (bucket !== undefined && isBlockedByMove(bucket)) throw bucketMovedError(name);
@@ -99,7 +99,11 @@ export class BucketRoutes {
   }
 
   /** Repeats an attempt while it throws bucketMovedError(). */
-  retrying<T>(context: CallContext, name: string, attempt: () => MaybePromise<T>): MaybePromise<T> {
+  retrying<T>(
+    context: SessionCallContext,
+    name: string,
+    attempt: () => MaybePromise<T>,
+  ): MaybePromise<T> {
     if (context.isAtomic) return attempt();
     const { transaction } = context;
     const unsynced = this.host.batches.unsynced(context);
@@ -117,7 +121,7 @@ export class BucketRoutes {
   }
 
   onMeta<Name extends DocumentCallName>(
-    context: CallContext,
+    context: SessionCallContext,
     call: BucketPartCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
     if (context.transaction !== undefined) throw bucketMovedError(call.request.bucket);
@@ -203,7 +207,7 @@ export class BucketRoutes {
    * Runs `work`, and aborts the call's transaction if `work` fails after some of its writes
    * succeeded.
    */
-  async abortIfPartial<T>(context: CallContext, work: () => MaybePromise<T>): Promise<T> {
+  async abortIfPartial<T>(context: SessionCallContext, work: () => MaybePromise<T>): Promise<T> {
     const transaction = must(context.transaction);
     const before = this.#writes.get(transaction);
     try {
@@ -215,7 +219,7 @@ export class BucketRoutes {
   }
 
   async #inTransaction<Name extends DocumentCallName>(
-    context: CallContext,
+    context: SessionCallContext,
     shard: number,
     call: RoutedBucketCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
@@ -247,7 +251,7 @@ export class BucketRoutes {
     }
   }
 
-  async #repeat<T>(context: CallContext, attempt: () => MaybePromise<T>): Promise<T> {
+  async #repeat<T>(context: SessionCallContext, attempt: () => MaybePromise<T>): Promise<T> {
     const { clock } = this.host;
     for (const since = clock.monotonic(); ;) {
       await sleep(clock, RETRY_MS);
@@ -260,7 +264,7 @@ export class BucketRoutes {
     }
   }
 
-  async #conflict(context: CallContext, name: string): Promise<never> {
+  async #conflict(context: SessionCallContext, name: string): Promise<never> {
     const error = abortedError(reasonBucketMoved);
     const outside = openNamespaceContext(this.host, context.namespaceName);
     context.transaction?.end(error);

@@ -27,7 +27,7 @@ import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
 import { writePipelineOutput } from "../../engine/documents/write-results.ts";
 import { bucketsInPipeline } from "../../engine/operations/pipeline-resources.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import {
   bucketMovedError,
   isBucketMovedError,
@@ -81,7 +81,7 @@ type Request = AggregateRequest & { readonly depth?: number };
 
 export function routePipeline(
   host: PipelineHost,
-  context: CallContext,
+  context: SessionCallContext,
   request: Request,
 ): MaybePromise<DocumentCursor> {
   const { routes } = host;
@@ -106,11 +106,11 @@ export function routePipeline(
 
 export function usesOtherShards(
   host: DocumentsHost,
-  context: CallContext,
+  context: SessionCallContext,
   request: Request,
 ): boolean {
   const seen = new Set<number>();
-  const uses = (own: CallContext, bucket: string, pipeline: BsonArray): boolean => {
+  const uses = (own: SessionCallContext, bucket: string, pipeline: BsonArray): boolean => {
     return [{ namespace: undefined, bucket }, ...bucketsInPipeline(pipeline)].some((each) => {
       const there = each.namespace === undefined ? own : openNamespaceContext(host, each.namespace);
       const found = currentBucket(host, there, each.bucket);
@@ -125,18 +125,18 @@ export function usesOtherShards(
 
 class CrossShardPipeline implements PipelineSources {
   readonly #host: PipelineHost;
-  readonly #context: CallContext;
+  readonly #context: SessionCallContext;
   /**
    * The context for reading other buckets. The client's session may have changed its namespace by
    * the time the cursor is read.
    */
-  readonly #reader: CallContext;
+  readonly #reader: SessionCallContext;
   readonly #parts;
   readonly #compiled: CompiledAggregate;
   readonly #depth: number;
   readonly #inputs = new ShardPipelineInputs();
 
-  constructor(host: PipelineHost, context: CallContext, request: Request) {
+  constructor(host: PipelineHost, context: SessionCallContext, request: Request) {
     const { parts } = host.routes.host;
     this.#host = host;
     this.#context = context;
@@ -247,7 +247,7 @@ class CrossShardPipeline implements PipelineSources {
 
   /** Each shard runs the $merge stage on its share of the documents. */
   async #merge(
-    context: CallContext,
+    context: SessionCallContext,
     end: PipelineEnd,
     documents: readonly Buffer[],
   ): Promise<void> {

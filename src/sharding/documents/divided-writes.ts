@@ -18,7 +18,7 @@ import type {
   UpdateResult,
 } from "../../engine/documents/documents-api.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
@@ -213,7 +213,7 @@ export class DividedWrites {
       if (isMulti || !isCronosError(error) || error.details["changesKey"] !== true) throw error;
     }
     const move = async (
-      own: CallContext,
+      own: SessionCallContext,
       keepsSnapshot = true,
     ): Promise<DocumentResultOf<Name>> => {
       const inside = { ...target, context: own };

@@ -5,7 +5,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import {
@@ -87,8 +87,8 @@ function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: C
 /** Runs `work` in a new transaction, and retries it after conflicts. */
 export async function transactWithRetries<T>(
   host: DocumentsHost,
-  outer: CallContext,
-  work: (context: CallContext, isAligned: boolean) => MaybePromise<T>,
+  outer: SessionCallContext,
+  work: (context: SessionCallContext, isAligned: boolean) => MaybePromise<T>,
 ): Promise<T> {
   const session = host.openSession();
   session.enterNamespace(outer.namespaceName);

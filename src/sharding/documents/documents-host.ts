@@ -5,7 +5,7 @@
 import type { RoutableDocumentOperations } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { DocumentService } from "../../engine/documents/documents.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 
 export interface DocumentsHost extends CoordinatorHost {
@@ -25,7 +25,7 @@ export type DocumentResultOf<Name extends DocumentCallName> = Awaited<
 
 export function invokeDocumentCall<Name extends DocumentCallName>(
   calls: RoutableDocumentOperations,
-  context: CallContext,
+  context: SessionCallContext,
   { name, request }: { readonly name: Name; readonly request: DocumentRequestOf<Name> },
 ): MaybePromise<DocumentResultOf<Name>> {
   return calls[name](context, request as never) as MaybePromise<DocumentResultOf<Name>>;
@@ -39,6 +39,6 @@ export function isWriteCall(name: DocumentCallName): boolean {
 export function openNamespaceContext(
   host: Pick<DocumentsHost, "openSession">,
   namespace: string,
-): CallContext {
+): SessionCallContext {
   return host.openSession().context.inNamespace(namespace);
 }

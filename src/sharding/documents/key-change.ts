@@ -11,7 +11,7 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { DocumentsHost } from "./documents-host.ts";
@@ -23,7 +23,7 @@ export interface ShardKeyChangeResult<Result> {
 }
 
 interface KeyChangeScope extends Pick<DocumentsHost["parts"], "buckets"> {
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly bucket: string;
 }
 

@@ -8,7 +8,7 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { expectSync } from "../../engine/documents/maybe-promise.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
 import { findReceipt } from "../../models/documents/receipts.ts";
 import { invokeDocumentCall } from "./documents-host.ts";
@@ -70,7 +70,7 @@ function mayAddIds({ name, mode, request, staysOnShard }: BucketPartCall): boole
 
 function runInMode(
   host: DocumentsHost,
-  context: CallContext,
+  context: SessionCallContext,
   call: BucketPartCall,
 ): MaybePromise<unknown> {
   const { calls, parts } = host;

@@ -14,8 +14,8 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { recordMissedRemoteChangeTime } from "../../engine/documents/unseen-changes.ts";
-import { InterruptibleOperations } from "../../engine/sessions/interruptions.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import { InterruptibleOperationTracker } from "../../engine/sessions/interruptions.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import { bucketMovedError } from "../../models/documents/placement.ts";
@@ -93,9 +93,9 @@ export class BucketPartServer {
    * Returns a cached read context for a namespace. A new session would wait for all writes in
    * flight when it resolves the namespace.
    */
-  readonly #readerIn: (namespace: string) => CallContext;
+  readonly #readerIn: (namespace: string) => SessionCallContext;
   /** The calls in progress, by process. */
-  readonly #running = createPerShardArray(() => new Map<number, InterruptibleOperations>());
+  readonly #running = createPerShardArray(() => new Map<number, InterruptibleOperationTracker>());
   #lastId = 0;
 
   constructor(host: BucketPartsHost) {
@@ -120,7 +120,7 @@ export class BucketPartServer {
   async call<Name extends DocumentCallName>(
     shard: number,
     call: RoutedBucketCall<Name>,
-    context: CallContext,
+    context: SessionCallContext,
   ): Promise<DocumentResultOf<Name>> {
     const { links } = this.#host;
     const service = this.#service;
@@ -191,14 +191,14 @@ export class BucketPartServer {
   }
 
   #interruptible<T>(from: number, id: number, run: () => MaybePromise<T>): MaybePromise<T> {
-    const interruptions = new InterruptibleOperations();
+    const interruptions = new InterruptibleOperationTracker();
     const result = interruptions.claiming(run);
     if (!(result instanceof Promise)) return result;
     this.#running[from]?.set(id, interruptions);
     return result.finally(() => this.#running[from]?.delete(id));
   }
 
-  #contextOf(from: number, call: RoutedBucketCall, isWrite: boolean): CallContext {
+  #contextOf(from: number, call: RoutedBucketCall, isWrite: boolean): SessionCallContext {
     const { name, namespace, transaction, batch } = call;
     if (batch !== undefined) return this.#host.batches.contextOf(from, batch, namespace);
     const isRead = !isWrite && name !== "aggregate";
@@ -213,7 +213,7 @@ export class BucketPartServer {
     return context;
   }
 
-  #run(from: number, context: CallContext, call: RoutedBucketCall): MaybePromise<unknown> {
+  #run(from: number, context: SessionCallContext, call: RoutedBucketCall): MaybePromise<unknown> {
     const { catalog, held, documents } = this.#host;
     if (call.bucketId === undefined) {
       assert(this.#host.links.own === META_SHARD, "Only the meta shard may route a forwarded call");
@@ -270,7 +270,7 @@ export class BucketPartServer {
  */
 export function currentBucket(
   { parts: { buckets }, shard }: DocumentsHost,
-  context: CallContext,
+  context: SessionCallContext,
   name: string,
 ): Bucket | undefined {
   const namespace = buckets.namespaceOf(context);
@@ -288,7 +288,7 @@ export function currentBucket(
  */
 export function whenChangesVisible(
   { traffic: { announced }, parts }: BucketPartsHost,
-  context: CallContext,
+  context: SessionCallContext,
   bucket: string,
 ): Promise<void> | undefined {
   if (announced === undefined || context.transaction !== undefined) return undefined;

@@ -7,7 +7,7 @@ import type { ShardLinkManager } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import { RowLocks } from "../transactions/row-locks.ts";
@@ -56,7 +56,7 @@ export class ReplicaDocuments {
    * Returns whether this node has replicas of all shards of the bucket, or of all buckets if `name`
    * is not an ordinary bucket. Runs on the meta shard.
    */
-  has(context: CallContext, name: string | undefined): boolean {
+  has(context: SessionCallContext, name: string | undefined): boolean {
     const { documents, parts, shard, links } = this.#host;
     const found = name === undefined ? undefined : documents.findBucket(context, name);
     const isOne = found !== undefined && viewDefinitionOf(found.options) === undefined;

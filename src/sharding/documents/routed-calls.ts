@@ -6,7 +6,7 @@ import type { RoutableDocumentOperations } from "../../engine/documents/document
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import { insertDivided } from "./divided-insert.ts";
@@ -22,7 +22,7 @@ import { routePipeline, usesOtherShards } from "./cross-shard-pipeline.ts";
  */
 export function createRoutedDocumentCalls(
   routes: BucketRoutes,
-  beforeInsert: (context: CallContext, bucket: string) => void,
+  beforeInsert: (context: SessionCallContext, bucket: string) => void,
 ): RoutableDocumentOperations {
   const reads = new DividedReads(routes);
   const writes = new DividedWrites(routes, reads);
@@ -33,7 +33,7 @@ export function createRoutedDocumentCalls(
       request: DocumentRequestOf<Name>,
     ) => MaybePromise<DocumentResultOf<Name>>,
   ) => {
-    return (context: CallContext, request: DocumentRequestOf<Name>) => {
+    return (context: SessionCallContext, request: DocumentRequestOf<Name>) => {
       if (name === "insert" || ("isUpsert" in request && request.isUpsert === true)) {
         beforeInsert(context, request.bucket);
       }

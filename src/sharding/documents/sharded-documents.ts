@@ -15,7 +15,7 @@ import type {
 } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { expectSync } from "../../engine/documents/maybe-promise.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
@@ -139,7 +139,11 @@ export class ShardedDocuments implements DocumentRouter {
     return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
   }
 
-  atomically<T>(context: CallContext, name: string, work: AtomicCallback<T>): MaybePromise<T> {
+  atomically<T>(
+    context: SessionCallContext,
+    name: string,
+    work: AtomicCallback<T>,
+  ): MaybePromise<T> {
     return this.#routes.retrying(context, name, () => {
       const { bucket = {} } = this.#routes.find(context, name) ?? {};
       const { links, held } = this.#host;
@@ -161,7 +165,7 @@ export class ShardedDocuments implements DocumentRouter {
     return catalog.isCurrent ? undefined : catalog.whenCurrent();
   }
 
-  batching<T>(context: CallContext, work: WriteBatchTask<T>): MaybePromise<T> {
+  batching<T>(context: SessionCallContext, work: WriteBatchTask<T>): MaybePromise<T> {
     return this.#host.batches.run(context, work);
   }
 
@@ -169,7 +173,7 @@ export class ShardedDocuments implements DocumentRouter {
     return this.hasRemoteBuckets ? createCoordinatedTransaction(this.#host, session) : session;
   }
 
-  creating<T>(context: CallContext, name: string, create: () => T): T {
+  creating<T>(context: SessionCallContext, name: string, create: () => T): T {
     if (!this.#placesNew(context, name)) return create();
     const placement = this.newLayout();
     const result = create();
@@ -222,7 +226,7 @@ export class ShardedDocuments implements DocumentRouter {
    * Returns whether the bucket is new and should be placed by load. A bucket that a transaction
    * creates stays on the meta shard, because no other shard knows it before the commit.
    */
-  #placesNew(context: CallContext, name: string): boolean {
+  #placesNew(context: SessionCallContext, name: string): boolean {
     if (!this.placer || !context.isAutocommit) return false;
     return currentBucket(this.#host, context, name) === undefined && !this.#host.loadBalancer.isOff;
   }

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { InterruptibleOperations } from "../../engine/sessions/interruptions.ts";
+import { InterruptibleOperationTracker } from "../../engine/sessions/interruptions.ts";
 import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
@@ -40,7 +40,7 @@ export function readPartsConsistently<Name extends DocumentCallName>(
   if (shards.length === 1 || !needsSnapshots(routes, target))
     return readPartsIndependently(routes, target, read);
   // An interrupt of this call must also reach the reads that start later, after an await.
-  const interruptions = new InterruptibleOperations();
+  const interruptions = new InterruptibleOperationTracker();
   const run = async (checkInterrupt: () => void): Promise<DocumentResultOf<Name>[]> => {
     for (let tries = 1; ; tries++) {
       const id = routes.host.newId();

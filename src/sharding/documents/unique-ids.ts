@@ -21,7 +21,7 @@ import type { ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { DocumentLockedError } from "../../engine/documents/document-locks.ts";
 import type { MaybePromise, IdUniquenessCheck } from "../../engine/documents/documents-api.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import {
   duplicateIdError,
   idFieldName,
@@ -63,7 +63,7 @@ interface Calls {
 
 /** A call that may insert documents on this shard. */
 export interface InsertContext {
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly bucket: Bucket;
   readonly address: TransactionAddress | undefined;
 }

@@ -11,7 +11,7 @@ import type { ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { WriteBatchTask } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -41,7 +41,7 @@ export class WriteBatches {
   /** The pending syncs of unacknowledged batches, by session. */
   readonly #unsynced = new Map<object, Promise<void>>();
   /** The contexts of the batches that run on this shard, by calling process and batch id. */
-  readonly #served = createPerShardArray(() => new Map<number, CallContext>());
+  readonly #served = createPerShardArray(() => new Map<number, SessionCallContext>());
   #lastId = 0;
 
   constructor(host: BatchesHost) {
@@ -57,7 +57,7 @@ export class WriteBatches {
   }
 
   /** Implements Documents.batching(). */
-  run<T>(context: CallContext, { run, isAcknowledged }: WriteBatchTask<T>): MaybePromise<T> {
+  run<T>(context: SessionCallContext, { run, isAcknowledged }: WriteBatchTask<T>): MaybePromise<T> {
     const batch = { id: ++this.#lastId, links: new Map(), lastShard: undefined, synced: undefined };
     let result: MaybePromise<T> | undefined;
     this.#open.set(context.sessionKey, batch);
@@ -75,14 +75,14 @@ export class WriteBatches {
     });
   }
 
-  of(context: CallContext): StatementBatch | undefined {
+  of(context: SessionCallContext): StatementBatch | undefined {
     return this.#open.size === 0 ? undefined : this.#open.get(context.sessionKey);
   }
 
   /**
    * Returns the promise, if any, that a call must await to see the session's unacknowledged writes.
    */
-  unsynced(context: CallContext): Promise<void> | undefined {
+  unsynced(context: SessionCallContext): Promise<void> | undefined {
     if (this.#unsynced.size === 0 || this.#open.has(context.sessionKey)) return undefined;
     return this.#unsynced.get(context.sessionKey);
   }
@@ -116,7 +116,7 @@ export class WriteBatches {
   }
 
   /** Returns the context in which this shard runs the statements of a batch. */
-  contextOf(from: number, batch: number, namespace: string): CallContext {
+  contextOf(from: number, batch: number, namespace: string): SessionCallContext {
     const open = () => this.#host.openSession().context;
     const context = getOrCreate(must(this.#served[from]), batch, open).inNamespace(namespace);
     // Read the newest state, because an earlier batch of the same client may not be durable yet.
@@ -130,7 +130,7 @@ export class WriteBatches {
     await this.#host.traffic.trackWrite("", this.#service.call(shard, "sync", batch.id, isLast));
   }
 
-  #endLater(context: CallContext, ended: Promise<unknown>): void {
+  #endLater(context: SessionCallContext, ended: Promise<unknown>): void {
     const all = Promise.allSettled([this.#unsynced.get(context.sessionKey), ended]).then(
       (): void => {
         return void (

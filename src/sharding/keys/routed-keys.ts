@@ -14,7 +14,7 @@ import type { Bytes } from "../../engine/keys/zmap-api.ts";
 import { toBinaryKey } from "../../engine/keys/zmap-scope.ts";
 import { keyOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
-import { implementOperations } from "../../engine/operations/operation.ts";
+import { createApiFromOperations } from "../../engine/operations/operation.ts";
 import type { OperationRunner } from "../../engine/operations/operation.ts";
 import type { KeyListSlice } from "../transactions/key-operations.ts";
 import { countAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
@@ -37,7 +37,7 @@ export function createRoutedKeys(
   return keysOf({ run, namespace, waits });
 }
 
-const keysOf = implementOperations<KeysApi, Target, KeyOperation>(
+const keysOf = createApiFromOperations<KeysApi, Target, KeyOperation>(
   keyOperations,
   (name, operation) => {
     if (name === "scan") {

@@ -6,7 +6,7 @@ import type { Bytes, ZMapApi } from "../../engine/keys/zmap-api.ts";
 import { toBinaryKey } from "../../engine/keys/zmap-scope.ts";
 import { orderedMapOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
-import { implementOperations } from "../../engine/operations/operation.ts";
+import { createApiFromOperations } from "../../engine/operations/operation.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
 import type { MapEntryKeys } from "../transactions/lock-names.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
@@ -21,7 +21,7 @@ export interface MapRouting {
   readonly apart: () => Promise<Coordinator>;
 }
 
-export const createRoutedZMap = implementOperations<ZMapApi, MapRouting, KeyOperation>(
+export const createRoutedZMap = createApiFromOperations<ZMapApi, MapRouting, KeyOperation>(
   orderedMapOperations,
   (name, { reach, writes }) => {
     if (name === "watch") return (routing, args) => watch(routing, args as WatchArguments);

@@ -3,13 +3,13 @@
  * keys on any shard.
  */
 import type { ShardLinkManager } from "../../cluster/links.ts";
-import type { LuaScripts } from "../../engine/scripts/scripts.ts";
+import type { LuaScriptService } from "../../engine/scripts/scripts.ts";
 
 interface Calls {
   remember(source: string): void;
 }
 
-export function shareScripts(links: ShardLinkManager, scripts: LuaScripts): void {
+export function shareScripts(links: ShardLinkManager, scripts: LuaScriptService): void {
   const service = links.offer<Calls>("scripts", {
     remember: (_from, source) => scripts.remember(source, { isShared: true }),
   });

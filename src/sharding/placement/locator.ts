@@ -5,12 +5,12 @@
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DocumentService } from "../../engine/documents/documents.ts";
-import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
+import { NO_OWNING_SHARD } from "../../engine/parts/shard-locations.ts";
 import type {
-  BucketLayout,
+  DividedBucketLayout,
   ShardLookupTarget,
   ShardLocator,
-  ShardProcess,
+  ShardProcessEndpoint,
 } from "../../engine/parts/shard-locations.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type { LocalShard } from "../links/local-shard.ts";
@@ -18,7 +18,7 @@ import { shardOfPartition } from "../topics/topic-location.ts";
 import type { ShardedTopics } from "../topics/sharded-topics.ts";
 
 export interface LocatorDependencies extends LocalShard, Pick<ShardLocator, "checkCurrent"> {
-  readonly self: ShardProcess;
+  readonly self: ShardProcessEndpoint;
   readonly documents: DocumentService;
   readonly topics: ShardedTopics;
 }
@@ -26,7 +26,9 @@ export interface LocatorDependencies extends LocalShard, Pick<ShardLocator, "che
 export function createShardLocator(parts: LocatorDependencies): ShardLocator {
   const { links, routes, self, checkCurrent } = parts;
   const processes = new Map([[links.own, self]]);
-  const service = links.offer<{ process(): ShardProcess }>("locator", { process: () => self });
+  const service = links.offer<{ process(): ShardProcessEndpoint }>("locator", {
+    process: () => self,
+  });
   const ask = async (shard: number): Promise<void> => {
     if (links.own === META_SHARD) processes.set(shard, await service.call(shard, "process"));
   };
@@ -40,7 +42,7 @@ export function createShardLocator(parts: LocatorDependencies): ShardLocator {
     locate: (wanted) => ({
       processes: routes.map.shards.map((shard) => processes.get(shard)),
       slots: routes.map.ranges,
-      owners: wanted.map((each) => (each === undefined ? NO_OWNER : ownerOf(parts, each))),
+      owners: wanted.map((each) => (each === undefined ? NO_OWNING_SHARD : ownerOf(parts, each))),
       layouts: wanted.map((each) => each && layoutOf(parts, each)),
     }),
   };
@@ -49,21 +51,23 @@ export function createShardLocator(parts: LocatorDependencies): ShardLocator {
 function ownerOf(parts: LocatorDependencies, [kind, namespace, name]: ShardLookupTarget): number {
   const { namespaces, shard, routes, topics } = parts;
   const id = tryOrUndefined(() => namespaces.find(shard.tip, namespace).id);
-  if (id === undefined) return NO_OWNER;
+  if (id === undefined) return NO_OWNING_SHARD;
   if (kind === "map") return routes.map.ownerOfMap(id);
   if (kind === "bucket") {
     const { catalog } = parts.documents.shardParts.parts.buckets;
     const [first = META_SHARD, other] = placementOf(catalog.find(shard.tip, id, name) ?? {}).shards;
-    return other === undefined ? first : NO_OWNER;
+    return other === undefined ? first : NO_OWNING_SHARD;
   }
   const topic = topics.places.find(id, name);
-  return topic === undefined || topic.homes !== undefined ? NO_OWNER : shardOfPartition(topic);
+  return topic === undefined || topic.homes !== undefined
+    ? NO_OWNING_SHARD
+    : shardOfPartition(topic);
 }
 
 function layoutOf(
   parts: LocatorDependencies,
   [kind, namespace, name]: ShardLookupTarget,
-): BucketLayout | undefined {
+): DividedBucketLayout | undefined {
   const {
     namespaces,
     shard: { tip },

@@ -1,7 +1,7 @@
 /** Connects this process's time series services to those of the other shards. */
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
-import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
+import type { WriteFeedBypassSwitch } from "../../engine/series/standing/feed-bypass.ts";
 import { DirectWrites } from "./direct-writes.ts";
 import { ForwardedWrites } from "./forwarded-writes.ts";
 import type { WritePermissions } from "./forwarded-writes.ts";
@@ -13,7 +13,7 @@ export interface SeriesLinkDependencies extends Pick<
   "shard" | "models" | "memory"
 > {
   readonly writes: SeriesWriteService;
-  readonly bypass: FeedBypass;
+  readonly bypass: WriteFeedBypassSwitch;
   readonly rights: WritePermissions;
 }
 

@@ -16,7 +16,7 @@ import { awaitAllWrites } from "../../base/outcome.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
-import { createPacingContext, Pacer } from "../../influxql/select/plan/pacer.ts";
+import { createPacingContext, EventLoopPacer } from "../../influxql/select/plan/pacer.ts";
 import { BatchBuilder } from "../../models/series/lines/batch-builder.ts";
 import { CachedLineParser } from "../../models/series/lines/cached-line-parser.ts";
 import type { LineParserMetadata } from "../../models/series/lines/cached-line-parser.ts";
@@ -28,9 +28,9 @@ import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { WriteReport } from "../../models/series/lines/write-report.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
+import type { WriteFeedBypassSwitch } from "../../engine/series/standing/feed-bypass.ts";
 import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
-import type { PointShardCalls } from "../../engine/series/points/point-calls.ts";
+import type { PointShardRpcMethods } from "../../engine/series/points/point-calls.ts";
 import type { ShardedPointStore } from "../../engine/series/points/sharded-point-store.ts";
 
 /** Line protocol bodies below this size cost less to parse than to send to another process. */
@@ -68,10 +68,10 @@ export interface DirectWritesDependencies {
   readonly links: ShardLinkManager;
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly points: ShardRpcClient<PointShardCalls>;
+  readonly points: ShardRpcClient<PointShardRpcMethods>;
   readonly spread: ShardedPointStore;
   readonly writer: LineWriter;
-  readonly bypass: FeedBypass;
+  readonly bypass: WriteFeedBypassSwitch;
 }
 
 export class DirectWrites {
@@ -101,7 +101,7 @@ export class DirectWrites {
 
   /**
    * Writes a body in the least busy process if possible, and otherwise calls `writeHere`. See
-   * OffloadLineWrite.
+   * LineWriteOffloader.
    */
   async write(source: LineSource, writeHere: () => Promise<void>): Promise<void> {
     const { database, report } = source;
@@ -216,7 +216,7 @@ class BodyReader {
     const lines = this.knownIn(body.generation);
     if (this.#map.version !== body.map.version) this.#map = new SlotMap(body.map);
     const map = this.#map;
-    const pacer = new Pacer(createPacingContext(clock));
+    const pacer = new EventLoopPacer(createPacingContext(clock));
     const source = { ...body, report: new WriteReport() };
     const parts: (readonly [number, WriteBatch])[] = [];
     for (let from = 0; from < body.bytes.length;) {

@@ -6,7 +6,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { SeriesAccess, SeriesCaller } from "../../engine/operations/series-access.ts";
+import type { SeriesAccessControl, SeriesCaller } from "../../engine/operations/series-access.ts";
 import type { UserStore } from "../../engine/auth/users.ts";
 import type {
   SeriesWriteService,
@@ -17,7 +17,7 @@ import type { DirectWrites } from "./direct-writes.ts";
 
 export interface WritePermissions {
   readonly users: UserStore;
-  readonly access: SeriesAccess;
+  readonly access: SeriesAccessControl;
 }
 
 /** The client of a write. The receiving process has already checked its password. */

@@ -1,6 +1,6 @@
 /**
  * Serves the calls with which other processes read and write this shard's points. See
- * PointShardCalls.
+ * PointShardRpcMethods.
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
@@ -8,9 +8,9 @@ import type { Key } from "../../base/key.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import { SerialQueue } from "../../engine/common/serial-queue.ts";
-import { MemoryScope } from "../../influxql/memory-account.ts";
+import { ScopedMemoryAccount } from "../../influxql/memory-account.ts";
 import type { MemoryAccount } from "../../influxql/memory-account.ts";
-import { createPacingContext, Pacer } from "../../influxql/select/plan/pacer.ts";
+import { createPacingContext, EventLoopPacer } from "../../influxql/select/plan/pacer.ts";
 import { lastAppliedOutboxEntryKey } from "../../models/series/catalog/rows.ts";
 import { emptySeriesIds, unionIds } from "../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
@@ -23,13 +23,16 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { PointStorageMeter } from "../../engine/limits/point-bytes.ts";
-import { handlePointViewRequest } from "../../engine/series/points/point-views.ts";
+import { handlePointReadRequest } from "../../engine/series/points/point-views.ts";
 import type {
   PointsBySeriesAndTime,
-  PointViewMethod,
+  PointReadMethod,
 } from "../../engine/series/points/point-views.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
-import type { OutboxDelivery, PointShardCalls } from "../../engine/series/points/point-calls.ts";
+import type {
+  KeyedOutboxEntry,
+  PointShardRpcMethods,
+} from "../../engine/series/points/point-calls.ts";
 import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
 
 /**
@@ -54,7 +57,7 @@ interface OpenView {
   readonly abort: AbortController;
 }
 
-export function servePoints(parts: PointServiceDependencies): ShardRpcClient<PointShardCalls> {
+export function servePoints(parts: PointServiceDependencies): ShardRpcClient<PointShardRpcMethods> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);
@@ -67,7 +70,7 @@ export function servePoints(parts: PointServiceDependencies): ShardRpcClient<Poi
   // overtaking it.
   const changes = new SerialQueue();
   const cleanings = new SerialQueue();
-  return links.offer<PointShardCalls>("points", {
+  return links.offer<PointShardRpcMethods>("points", {
     apply: async (_from, deliveries, end) => {
       await Promise.all(await changes.run(() => apply(deliveries, end, parts)));
       return shard.cause?.message;
@@ -96,7 +99,7 @@ export function servePoints(parts: PointServiceDependencies): ShardRpcClient<Poi
  * writes are durable.
  */
 async function apply(
-  deliveries: readonly OutboxDelivery[],
+  deliveries: readonly KeyedOutboxEntry[],
   end: Key,
   parts: PointServiceDependencies,
 ) {
@@ -216,12 +219,12 @@ class OpenViews {
     });
   }
 
-  async ask(number: number, name: PointViewMethod, asked: unknown): Promise<unknown> {
+  async ask(number: number, name: PointReadMethod, asked: unknown): Promise<unknown> {
     const open = this.#open.get(number);
     if (open === undefined) throw this.#ended();
-    const pacer = new Pacer(createPacingContext(this.#parts.clock, open.abort.signal));
-    const memory = new MemoryScope(this.#parts.memory);
-    return handlePointViewRequest(name, asked, { view: open.view, pacer, memory }).finally(() =>
+    const pacer = new EventLoopPacer(createPacingContext(this.#parts.clock, open.abort.signal));
+    const memory = new ScopedMemoryAccount(this.#parts.memory);
+    return handlePointReadRequest(name, asked, { view: open.view, pacer, memory }).finally(() =>
       memory.end(),
     );
   }

@@ -5,7 +5,7 @@ import { awaitAllWrites, throwPartlyApplied } from "../../base/outcome.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
-import { methodInvoker } from "../../engine/operations/operation.ts";
+import { createMethodInvoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
 import { primaryIdHash } from "../../models/events/messages/event-list.ts";
@@ -75,7 +75,7 @@ export class DividedTopic {
   async run(name: TopicCallName, args: TopicCallArguments<TopicCallName>): Promise<unknown> {
     const { merge } = eventOperationByName(name);
     if (merge === "group") await this.#ensureGroup(args[0] as string);
-    if (merge === undefined || merge === "custom") return methodInvoker(name)(this, args);
+    if (merge === undefined || merge === "custom") return createMethodInvoker(name)(this, args);
     const results: readonly unknown[] = await this.#all(name, args);
     return results.reduce(merges[merge] as (one: unknown, other: unknown) => unknown);
   }

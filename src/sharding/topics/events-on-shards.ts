@@ -6,17 +6,17 @@ import { assert } from "../../base/assert.ts";
 import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import { eventOperations } from "../../engine/operations/event-operations.ts";
 import type { EventOperation } from "../../engine/operations/define-event-operation.ts";
-import { implementOperations, methodInvoker } from "../../engine/operations/operation.ts";
+import { createApiFromOperations, createMethodInvoker } from "../../engine/operations/operation.ts";
 import { DirectEvents } from "./direct-events.ts";
 import type { DirectEventsDependencies } from "./direct-events.ts";
 import { RoutedEvents } from "./routed-events.ts";
 import type { RoutedEventsDependencies } from "./routed-events.ts";
 import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
 
-const onMeta = implementOperations<NamespaceEventsApi, RoutedEvents, EventOperation>(
+const onMeta = createApiFromOperations<NamespaceEventsApi, RoutedEvents, EventOperation>(
   eventOperations,
   (name, { at, topics }) => {
-    const call = methodInvoker(name);
+    const call = createMethodInvoker(name);
     if (at === "meta") return ({ local }, args) => call(local, args);
     if (at === "topic") {
       return async (router, args) => {
@@ -36,10 +36,13 @@ const onMeta = implementOperations<NamespaceEventsApi, RoutedEvents, EventOperat
  * The other processes support only the direct calls. Their gateways forward all other requests to
  * the meta shard.
  */
-const onOthers = implementOperations<NamespaceEventsApi, DirectEvents>(eventOperations, (name) => {
-  if (name in DirectEvents.prototype) return methodInvoker(name);
-  return () => assert(false, `${name}() must be called on the meta shard`);
-});
+const onOthers = createApiFromOperations<NamespaceEventsApi, DirectEvents>(
+  eventOperations,
+  (name) => {
+    if (name in DirectEvents.prototype) return createMethodInvoker(name);
+    return () => assert(false, `${name}() must be called on the meta shard`);
+  },
+);
 
 /** Returns the meta shard's events API, which routes every operation to its topic. */
 export function createRoutedEvents(

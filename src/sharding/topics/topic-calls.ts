@@ -4,7 +4,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
-import { methodInvoker } from "../../engine/operations/operation.ts";
+import { createMethodInvoker } from "../../engine/operations/operation.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
@@ -64,7 +64,7 @@ export class TopicCalls {
         return this.runLocally(own, name, args);
       },
       route: (...[, namespaceId, name, args]) => {
-        return methodInvoker(name)(
+        return createMethodInvoker(name)(
           must(this.routed).inNamespace(() => stillThere(namespaceId)),
           args,
         );

@@ -10,7 +10,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { EngineMetrics } from "../../engine/common/metrics.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
-import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
+import type { WebhookManager } from "../../engine/webhooks/webhooks.ts";
 import type { TopicLocks } from "./topic-locks.ts";
 
 export interface LocalEventDependencies {
@@ -19,7 +19,7 @@ export interface LocalEventDependencies {
   /** The local events service, which does not route to other shards. */
   readonly events: EventsService;
   readonly monitors: Pick<MonitorService, "local" | "useShardedReads">;
-  readonly webhooks: Pick<Webhooks, "localStore" | "store" | "suspend" | "resume">;
+  readonly webhooks: Pick<WebhookManager, "localStore" | "store" | "suspend" | "resume">;
   readonly metrics: EngineMetrics;
 }
 

@@ -7,7 +7,7 @@ import type { Key } from "../../base/key.ts";
 import { createPerShardArray } from "../../cluster/links.ts";
 import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
-import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { TransactionBranch } from "./branch.ts";
@@ -159,7 +159,7 @@ export class TransactionBranches {
    * Returns the address of the call's transaction, or undefined if it has no coordinator. Throws if
    * it has ended.
    */
-  addressOf(context: CallContext): BranchAddress | undefined {
+  addressOf(context: SessionCallContext): BranchAddress | undefined {
     // Fail if the call's transaction has ended, because the lookup below would find the client's
     // next transaction.
     context.throwIfEnded();

@@ -4,7 +4,7 @@
  * plain data.
  */
 import type { Key } from "../../base/key.ts";
-import { methodInvoker } from "../../engine/operations/operation.ts";
+import { createMethodInvoker } from "../../engine/operations/operation.ts";
 import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
 import { findNearestKey, scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { ListedKey } from "../../models/keys/key-levels.ts";
@@ -32,11 +32,15 @@ export interface KeyListSlice {
 export const keyOperations = {
   call(session: Session, method: string, args: readonly unknown[]): unknown {
     const keys = session.keys();
-    return session.write((tx) => methodInvoker(method)(createTransactionKeysApi(tx, keys), args));
+    return session.write((tx) =>
+      createMethodInvoker(method)(createTransactionKeysApi(tx, keys), args),
+    );
   },
   callMap(session: Session, method: string, args: readonly unknown[]): unknown {
     const space = session.zmap;
-    return session.write((tx) => methodInvoker(method)(createTransactionZMapApi(tx, space), args));
+    return session.write((tx) =>
+      createMethodInvoker(method)(createTransactionZMapApi(tx, space), args),
+    );
   },
   get(session: Session, names: readonly Key[]): (Buffer | undefined)[] {
     const texts = getStrings(session.view(), session.keys(), names);

@@ -2,7 +2,7 @@
 import type { EventDelivery } from "../../../src/engine/events/events-api.ts";
 import type { RemoteTransaction } from "../../../src/engine/library/async-transaction-api.ts";
 import type { Database } from "../../../src/engine/library/database-api.ts";
-import { methodInvoker } from "../../../src/engine/operations/operation.ts";
+import { createMethodInvoker } from "../../../src/engine/operations/operation.ts";
 import type { Case, Traits } from "../case.ts";
 import { alone, form, inSyncTransaction, inTransaction, inWorker } from "../clients/library.ts";
 import type { Access, Statement } from "../clients/library.ts";
@@ -37,7 +37,7 @@ function invoke(call: RowCall, target: Database | RemoteTransaction): unknown {
     events: target.events,
     series: target.series("metrics"),
   };
-  const result = methodInvoker(rowOf(call))(models, call.args);
+  const result = createMethodInvoker(rowOf(call))(models, call.args);
   if (rowOf(call) === "bucket.aggregate") return (result as { toArray(): unknown }).toArray();
   return result;
 }

@@ -13,9 +13,9 @@ import type { FieldValue } from "../../../src/influxql/functions/point-function.
 import type {
   FieldInfo,
   MeasurementInfo,
-  SelectData,
+  SelectDataSource,
   Tags,
-  TagValue,
+  TagValueWithSeries,
 } from "../../../src/influxql/select-data.ts";
 import { QueryError } from "../../../src/influxql/select/compile/query-error.ts";
 
@@ -36,7 +36,7 @@ const WINDOW_HOURS = 168;
 /** The number of points per batch. It is low so that even small tests span several batches. */
 const BATCH_POINTS = 5;
 
-export class MemorySelectData implements SelectData {
+export class MemorySelectData implements SelectDataSource {
   readonly #policies = new Map<string, number>();
   readonly #measurements = new Map<string, MemoryMeasurement>();
   readonly #series = new Map<number, MemorySeries>();
@@ -129,7 +129,7 @@ export class MemorySelectData implements SelectData {
     );
   }
 
-  tagValues(measurement: MeasurementInfo, key: string): TagValue[] {
+  tagValues(measurement: MeasurementInfo, key: string): TagValueWithSeries[] {
     const values = new Set<string>();
     for (const id of this.allSeries(measurement)) {
       for (const [tag, value] of this.tagsOf(measurement, id)) if (tag === key) values.add(value);

@@ -1,10 +1,10 @@
 /** Helpers for SELECT tests, which run a query and format its result as comparable lines. */
 import assert from "node:assert/strict";
 import { executeSelect } from "../../../src/influxql/execute-select.ts";
-import { unlimitedMemory } from "../../../src/influxql/memory-account.ts";
+import { unlimitedMemoryAccount } from "../../../src/influxql/memory-account.ts";
 import { parseQuery } from "../../../src/influxql/parse.ts";
-import type { SelectContext, SelectLimits, Value } from "../../../src/influxql/result.ts";
-import type { SelectData } from "../../../src/influxql/select-data.ts";
+import type { SelectContext, SelectLimits, CellValue } from "../../../src/influxql/result.ts";
+import type { SelectDataSource } from "../../../src/influxql/select-data.ts";
 
 export const testLimits: SelectLimits = {
   seriesMax: 0,
@@ -15,14 +15,14 @@ export const testLimits: SelectLimits = {
 };
 
 /** Returns a context for querying database "db" of `data`, with the time fixed in late 2023. */
-export function testSelectContext(data: SelectData): SelectContext {
+export function testSelectContext(data: SelectDataSource): SelectContext {
   return {
     data,
     database: "db",
     policy: "",
     now: 1_700_000_000_000_000_000n,
     limits: testLimits,
-    memory: unlimitedMemory,
+    memory: unlimitedMemoryAccount,
     signal: new AbortController().signal,
     pause: () => Promise.resolve(),
     clock: () => 0,
@@ -52,7 +52,7 @@ export async function runQuery(text: string, context: SelectContext): Promise<st
   return lines;
 }
 
-function textOf(value: Value): string {
+function textOf(value: CellValue): string {
   if (value === null) return "-";
   const isNumber = typeof value === "number" || typeof value === "bigint";
   return isNumber ? String(Number(Number(value).toPrecision(9))) : String(value);

@@ -1,6 +1,6 @@
 /** Implements the `show` command, which prints an event's state and history. */
 import type { BatchInfo, EventResult } from "../../../engine/events/results-api.ts";
-import { BATCH_TAG } from "../../../jobs/add-job.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../../../jobs/add-job.ts";
 import type { EventResponse, EventHistoryResponse, SearchResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import {
@@ -90,7 +90,7 @@ async function jobFacts(
 ): Promise<(readonly [string, string])[]> {
   const read = <Body>(path: string) => run.get<Body>(path).catch(ignoreForbiddenOrNotFound);
   const outcome = await read<EventResult>(apiPath`topics/${life.topic}/events/${life.id}/result`);
-  const batchId = life.meta?.[BATCH_TAG];
+  const batchId = life.meta?.[JOIN_JOB_BATCH_ID_TAG];
   const batch = batchId ? await read<BatchInfo>(apiPath`batches/${batchId}`) : undefined;
   return [
     ["progress", outcome?.progress ?? ""],

@@ -28,7 +28,7 @@ import type { UserStore } from "../../auth/users.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
 import { documentBindingGroupName } from "../../events/bound-groups.ts";
-import type { CallContext } from "../../sessions/call-context.ts";
+import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { DocumentService } from "../documents.ts";
 import { TopicToBucketWriter } from "./topic-to-bucket-writer.ts";
@@ -118,13 +118,13 @@ export class TopicToBucketBindingManager {
   }
 
   /** Lists the bindings in the caller's namespace. */
-  list(context: CallContext): readonly TopicToBucketBindingInfo[] {
+  list(context: SessionCallContext): readonly TopicToBucketBindingInfo[] {
     const { id } = context.namespace;
     return listBindings(context.view(), id).map((binding) => this.#infoOf(binding));
   }
 
   /** Adds a binding, or replaces the one with this name. */
-  put(context: CallContext, request: TopicToBucketBindingSpec): TopicToBucketBindingInfo {
+  put(context: SessionCallContext, request: TopicToBucketBindingSpec): TopicToBucketBindingInfo {
     const { id: namespaceId } = context.namespace;
     const binding = context.write((tx) => {
       const target = request.namespace ?? context.namespaceName;
@@ -142,7 +142,7 @@ export class TopicToBucketBindingManager {
   }
 
   /** Returns false if the binding did not exist. */
-  delete(context: CallContext, name: string): boolean {
+  delete(context: SessionCallContext, name: string): boolean {
     const { id } = context.namespace;
     return context.write((tx) => {
       tx.onApplied(() => this.#reconcileSoon());

@@ -19,7 +19,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { WarningThrottle } from "../../common/throttled-warnings.ts";
 import { BindingGroupConsumer } from "../../events/binding-runner.ts";
 import type { BindingGroupConsumerOptions } from "../../events/binding-runner.ts";
-import type { CallContext } from "../../sessions/call-context.ts";
+import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { DocumentService } from "../documents.ts";
 import { redactedFailureText } from "./failure-text.ts";
@@ -216,7 +216,7 @@ export class TopicToBucketWriter {
     }
   }
 
-  async #writeBatch(context: CallContext, count: number): Promise<Delivery[]> {
+  async #writeBatch(context: SessionCallContext, count: number): Promise<Delivery[]> {
     const { write, clock } = this.#options;
     const written: Delivery[] = [];
     const began: number = clock.monotonic();

@@ -3,7 +3,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
-import type { CallContext } from "../../sessions/call-context.ts";
+import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { MaybePromise } from "../documents-api.ts";
 import type { DocumentService } from "../documents.ts";
 import {
@@ -19,7 +19,7 @@ import {
  * In an operation, an update that scans for too long throws MaxTimeMSExpired.
  */
 export type EventToBucketWriter = (
-  context: CallContext,
+  context: SessionCallContext,
   event: DecodedEvent,
 ) => MaybePromise<unknown>;
 

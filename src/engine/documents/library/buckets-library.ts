@@ -1,7 +1,7 @@
 /** Creates the bucket objects that db.bucket() and tx.bucket() return in an embedded database. */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { CallContext } from "../../sessions/call-context.ts";
+import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { DocumentService } from "../documents.ts";
 import type { BucketApi, BucketScope } from "./bucket-api.ts";
@@ -24,7 +24,7 @@ const SESSIONS_MAX = 1_000;
 export class BucketApiFactory {
   readonly #parts: BucketApiFactoryDependencies;
   /** One session for each namespace, so that a program reads its own writes. */
-  readonly #contexts = new Map<string, CallContext>();
+  readonly #contexts = new Map<string, SessionCallContext>();
   readonly #guard: BucketCallGuard;
 
   constructor(parts: BucketApiFactoryDependencies) {
@@ -65,11 +65,11 @@ export class BucketApiFactory {
     this.#guard.close();
   }
 
-  #contextIn(namespace: string): CallContext {
+  #contextIn(namespace: string): SessionCallContext {
     return this.#parts.openSession().context.inNamespace(namespace);
   }
 
-  #sourceOf(context: CallContext): BucketCallExecutor {
+  #sourceOf(context: SessionCallContext): BucketCallExecutor {
     const { documents, writes } = this.#parts;
     return new LocalBucketCallExecutor({ documents, writes, context, use: this.#guard });
   }

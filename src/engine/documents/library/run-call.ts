@@ -8,7 +8,7 @@ import { BsonDate, bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument, buildBsonDocument } from "../../../bson/write.ts";
 import { defaultIndexName } from "../../../models/documents/define-index.ts";
-import type { CallContext } from "../../sessions/call-context.ts";
+import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type {
   BaseBucketRequest,
   DocumentChange,
@@ -27,7 +27,7 @@ import { runSearchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 /** The document service and the session context in which a call runs. */
 export interface BucketCallContext {
   readonly documents: DocumentService;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
 }
 
 interface RunningCall extends BucketCallContext {

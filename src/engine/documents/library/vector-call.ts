@@ -6,7 +6,7 @@ import { buildBsonDocument } from "../../../bson/write.ts";
 import { vectorIndexType } from "../../../models/documents/vector/vector-index.ts";
 import { VECTOR_RESULTS_MAX } from "../../../mql/pipeline/stages/vector-search.ts";
 import { vectorOfValue } from "../../../mql/vector-value.ts";
-import type { CallContext } from "../../sessions/call-context.ts";
+import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { BaseBucketRequest, MaybePromise } from "../documents-api.ts";
 import type { DocumentService } from "../documents.ts";
 import { andThen } from "../maybe-promise.ts";
@@ -15,7 +15,10 @@ import type { BucketCallArguments } from "./call-arguments.ts";
 const LIMIT = 10;
 
 export function runSearchVectorsCall(
-  { documents, context }: { readonly documents: DocumentService; readonly context: CallContext },
+  {
+    documents,
+    context,
+  }: { readonly documents: DocumentService; readonly context: SessionCallContext },
   args: BucketCallArguments,
   request: BaseBucketRequest,
 ): MaybePromise<Buffer> {

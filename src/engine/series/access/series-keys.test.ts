@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { openSeriesModels } from "../state/series-models.ts";
-import { SeriesApiKeys } from "./series-keys.ts";
+import { SeriesApiKeyStore } from "./series-keys.ts";
 
-test("SeriesApiKeys returns a new key once, and finds it until it is dropped", async () => {
+test("SeriesApiKeyStore returns a new key once, and finds it until it is dropped", async () => {
   const { shard, clock } = await openTestShard();
   const models = openSeriesModels(shard, { clock, onError: () => assert.fail() });
   await shard.execute((tx) => models.catalog.createDatabase(tx, "db"));
   const random = new SeededRandom(1);
-  const keys = new SeriesApiKeys({ shard, random, models });
+  const keys = new SeriesApiKeyStore({ shard, random, models });
   const key = await keys.create({ name: "k", database: "db", access: "WRITE", pattern: "^cpu$" });
   assert.match(key, /^cronos_[\w-]{43}$/);
   const other = await keys.create({ name: "l", database: "db", access: "READ" });
@@ -26,7 +26,7 @@ test("SeriesApiKeys returns a new key once, and finds it until it is dropped", a
   for (const [, value] of shard.tip.range("Sc", "Sd")) {
     assert.ok(!Buffer.from(value).includes(key));
   }
-  const again = new SeriesApiKeys({ shard, random, models });
+  const again = new SeriesApiKeyStore({ shard, random, models });
   assert.equal(again.find(key)?.name, "k");
   await keys.drop("db", "k");
   assert.equal(found?.isValid(), false);
@@ -35,11 +35,11 @@ test("SeriesApiKeys returns a new key once, and finds it until it is dropped", a
   await shard.close();
 });
 
-test("SeriesApiKeys explains invalid requests", async () => {
+test("SeriesApiKeyStore explains invalid requests", async () => {
   const { shard, clock } = await openTestShard();
   const models = openSeriesModels(shard, { clock, onError: () => assert.fail() });
   await shard.execute((tx) => models.catalog.createDatabase(tx, "db"));
-  const keys = new SeriesApiKeys({ shard, random: new SeededRandom(1), models });
+  const keys = new SeriesApiKeyStore({ shard, random: new SeededRandom(1), models });
   const wanted = { name: "k", database: "db", access: "READ" } as const;
   await keys.create(wanted);
   await assert.rejects(keys.create(wanted), /api key already exists: k/);

@@ -50,7 +50,7 @@ export interface VerifiedApiKey {
   isValid(): boolean;
 }
 
-export class SeriesApiKeys {
+export class SeriesApiKeyStore {
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #catalog: SeriesModels["catalog"];
@@ -59,7 +59,7 @@ export class SeriesApiKeys {
    * A cache of the keys by hash. It is valid while `#version` equals the version of the
    * definitions.
    */
-  #known = new Map<string, VerifiedApiKey>();
+  #keysByHash = new Map<string, VerifiedApiKey>();
   #version = -1;
   readonly #listeners = new Set<() => void>();
 
@@ -126,14 +126,14 @@ export class SeriesApiKeys {
   find(key: string): VerifiedApiKey | undefined {
     if (this.#version !== this.#keys.version) this.#readAll();
     // The lookup uses the hash, so its timing reveals nothing about the secret.
-    return this.#known.get(hashOf(key));
+    return this.#keysByHash.get(hashOf(key));
   }
 
   #readAll(): void {
-    this.#known.clear();
+    this.#keysByHash.clear();
     for (const { databaseId, name, content } of this.#keys.list()) {
       const { access, pattern, hash } = content;
-      this.#known.set(hash, {
+      this.#keysByHash.set(hash, {
         name,
         databaseId,
         access,

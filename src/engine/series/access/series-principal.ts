@@ -31,7 +31,7 @@ export interface SeriesPrincipal {
  */
 const principals = new WeakMap<Account, SeriesPrincipal>();
 
-export function userPrincipal(account: Account): SeriesPrincipal {
+export function principalForAccount(account: Account): SeriesPrincipal {
   return getOrCreate(principals, account, () => newPrincipal(account));
 }
 
@@ -54,7 +54,7 @@ function newPrincipal(account: Account): SeriesPrincipal {
   };
 }
 
-export function keyPrincipal(key: VerifiedApiKey): SeriesPrincipal {
+export function principalForApiKey(key: VerifiedApiKey): SeriesPrincipal {
   return {
     id: `key ${key.databaseId} ${key.name}`,
     label: `api key ${key.name}`,

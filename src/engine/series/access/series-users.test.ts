@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { SeriesUsers } from "./series-users.ts";
+import { SeriesUserManager } from "./series-users.ts";
 import { UserStore } from "../../auth/users.ts";
 
 async function setUp() {
@@ -12,10 +12,10 @@ async function setUp() {
   await shard.execute((tx) => catalog.createDatabase(tx, "b"));
   await shard.execute((tx) => catalog.createDatabase(tx, "a"));
   const users = new UserStore(shard, new SeededRandom(1));
-  return { shard, catalog, users, series: new SeriesUsers(users, catalog) };
+  return { shard, catalog, users, series: new SeriesUserManager(users, catalog) };
 }
 
-test("SeriesUsers: creating a user again succeeds only with the same properties", async () => {
+test("SeriesUserManager: creating a user again succeeds only with the same properties", async () => {
   const { shard, users, series } = await setUp();
   const ann = { name: "änn", password: "ü", isAdmin: false };
   await series.create(ann);
@@ -30,7 +30,7 @@ test("SeriesUsers: creating a user again succeeds only with the same properties"
   await series.setPassword("änn", "neu");
   assert.equal(users.authenticate(binary("änn"), binary("ü")), undefined);
   assert.equal(users.authenticate(binary("änn"), "neu")?.access.isUnrestricted, false);
-  const again = new SeriesUsers(new UserStore(shard, new SeededRandom(1)), {
+  const again = new SeriesUserManager(new UserStore(shard, new SeededRandom(1)), {
     databases: [],
     requireDatabase: () => assert.fail(),
   });
@@ -41,7 +41,7 @@ test("SeriesUsers: creating a user again succeeds only with the same properties"
   await shard.close();
 });
 
-test("SeriesUsers: a grant replaces the previous one, and a revoke removes one privilege", async () => {
+test("SeriesUserManager: a grant replaces the previous one, and a revoke removes one privilege", async () => {
   const { shard, series } = await setUp();
   await series.create({ name: "bob", password: "x", isAdmin: false });
   const shown = (): string =>
@@ -72,7 +72,7 @@ test("SeriesUsers: a grant replaces the previous one, and a revoke removes one p
   await shard.close();
 });
 
-test("SeriesUsers: a recreated database has no grants", async () => {
+test("SeriesUserManager: a recreated database has no grants", async () => {
   const { shard, catalog, series } = await setUp();
   await series.create({ name: "bob", password: "x", isAdmin: false });
   await series.grant({ user: "bob", database: "b", privilege: "READ" });
@@ -82,7 +82,7 @@ test("SeriesUsers: a recreated database has no grants", async () => {
   await shard.close();
 });
 
-test("SeriesUsers: a user with ACL rules must be changed and deleted with ACL commands", async () => {
+test("SeriesUserManager: a user with ACL rules must be changed and deleted with ACL commands", async () => {
   const { shard, users, series } = await setUp();
   const names = { isCommand: () => true, isCategory: () => true };
   await users.change("root", ["on", ">x", "+@all"], names);

@@ -30,7 +30,7 @@ export interface DatabaseGrant {
   readonly privilege: SeriesPrivilege;
 }
 
-export class SeriesUsers {
+export class SeriesUserManager {
   readonly #users: UserStore;
   readonly #catalog: Pick<Catalog, "requireDatabase" | "databases">;
 

@@ -6,19 +6,19 @@ import type { PointRemoval } from "../../../models/series/points/removal-note.ts
 import type { PointDeleteRequest } from "./point-store.ts";
 import type { PointsBySeriesAndTime } from "./point-views.ts";
 import { seriesHashSlot } from "./point-calls.ts";
-import type { OutboxDelivery } from "./point-calls.ts";
+import type { KeyedOutboxEntry } from "./point-calls.ts";
 
 /** The maximum number of points that one outbox entry removes. */
 const REMOVED_POINTS_MAX = 20_000;
 
 /** Splits outbox entries by shard, keeping their order. */
 export function splitOutboxByShard(
-  entries: readonly OutboxDelivery[],
+  entries: readonly KeyedOutboxEntry[],
   map: SlotMap,
-): Map<number, OutboxDelivery[]> {
-  const byShard = new Map<number, OutboxDelivery[]>();
+): Map<number, KeyedOutboxEntry[]> {
+  const byShard = new Map<number, KeyedOutboxEntry[]>();
   for (const [key, entry] of entries) {
-    for (const [shard, part] of partsOf(entry, map)) {
+    for (const [shard, part] of splitEntryByShard(entry, map)) {
       if (!byShard.has(shard)) byShard.set(shard, []);
       byShard.get(shard)?.push([key, part]);
     }
@@ -30,7 +30,7 @@ export function splitOutboxByShard(
  * Splits an entry into at most one part per shard, because a shard marks the whole entry as applied
  * when it applies a part.
  */
-function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEntry])[] {
+function splitEntryByShard(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEntry])[] {
   if (entry.kind === "points") {
     const { batch } = entry;
     const parts = map.isMoving

@@ -7,7 +7,7 @@ import {
   START_SECONDS,
   sum,
 } from "../../../../test/support/sharded-series.ts";
-import { RETENTION_FIRST_CHECK_MS } from "../statements/retention-enforcer.ts";
+import { RETENTION_FIRST_CHECK_DELAY_MS } from "../statements/retention-enforcer.ts";
 
 const WEEK = 7 * 86_400;
 
@@ -56,7 +56,7 @@ test("each shard removes its own points when they expire", async (t) => {
     assert.equal(sum(await series.stored()), hosts.length + 1);
     await series.all.time.advance(2_000);
     await series.ask("ALTER RETENTION POLICY short ON db DEFAULT");
-    await series.all.time.advance(RETENTION_FIRST_CHECK_MS);
+    await series.all.time.advance(RETENTION_FIRST_CHECK_DELAY_MS);
     for (let steps = 0; steps < 10; steps++) await series.all.settle();
     return [...(await series.ask("SELECT v FROM m; SHOW SERIES")), sum(await series.stored())];
   });

@@ -1,12 +1,18 @@
 /** Implements `PointStore` on this shard's own storage. */
-import { unlimitedMemory } from "../../../influxql/memory-account.ts";
+import { unlimitedMemoryAccount } from "../../../influxql/memory-account.ts";
 import { addConditionInputColumns } from "../../../influxql/select/plan/collect-input-columns.ts";
-import { bindMeasurement, createFieldFinder } from "../../../influxql/select/plan/groups.ts";
-import { Pacer } from "../../../influxql/select/plan/pacer.ts";
+import {
+  bindColumnsToMeasurement,
+  createFilterFieldResolver,
+} from "../../../influxql/select/plan/groups.ts";
+import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { InputColumn } from "../../../influxql/select/plan/plan.ts";
 import { QueryPointBatch } from "../../../influxql/select/plan/points.ts";
-import { compileFilter, evaluateTagComparisons } from "../../../influxql/select/plan/predicate.ts";
+import {
+  compilePointFilter,
+  evaluateTagComparisons,
+} from "../../../influxql/select/plan/predicate.ts";
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
@@ -20,13 +26,13 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type {
-  EmptySeriesRequest,
+  FindEmptySeriesRequest,
   FieldCondition,
   PointDeleteRequest,
   PointStore,
 } from "./point-store.ts";
-import { handlePointViewRequest, rangeOfTimes } from "./point-views.ts";
-import type { ShardPointViews, PointsBySeriesAndTime } from "./point-views.ts";
+import { handlePointReadRequest, enclosingScanRange } from "./point-views.ts";
+import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
 
 /** The number of series that seriesIn() reads before it yields to the event loop. */
 const SERIES_PER_TICK = 256;
@@ -100,7 +106,7 @@ export class LocalPointStore implements PointStore {
       removed.clear();
     };
     await this.#storage.deletePoints({
-      ...rangeOfTimes([...times.values()].flatMap((own) => Array.from(own))),
+      ...enclosingScanRange([...times.values()].flatMap((own) => Array.from(own))),
       policyId: place.policyId,
       seriesIds: times.keys(),
       where: { fieldIds: [], matches },
@@ -109,7 +115,7 @@ export class LocalPointStore implements PointStore {
   }
 
   /** Returns the requested series that have no points in the tip (the newest state). */
-  findEmptySeries({ seriesIds, policyIds, but }: EmptySeriesRequest): Uint32Array {
+  findEmptySeries({ seriesIds, policyIds, but }: FindEmptySeriesRequest): Uint32Array {
     const { tip } = this.#shard;
     return seriesIds.filter((seriesId) => {
       return !this.#storage.hasPointsElsewhere(tip, { seriesId, policyIds, but });
@@ -117,7 +123,7 @@ export class LocalPointStore implements PointStore {
   }
 
   withEmptySeries<T>(
-    what: EmptySeriesRequest,
+    what: FindEmptySeriesRequest,
     operation: (tx: Transaction, ids: Uint32Array) => T,
   ): Promise<T> {
     return this.#shard.execute((tx) => operation(tx, this.findEmptySeries(what)));
@@ -127,13 +133,13 @@ export class LocalPointStore implements PointStore {
     return this.#shard.execute((tx) => operation(tx, this.#storage.windows(policyId)));
   }
 
-  async views(pace: PacingContext): Promise<ShardPointViews> {
+  async views(pace: PacingContext): Promise<ShardPointSnapshots> {
     const view = this.#storage.view();
-    const reading = { view, pacer: new Pacer(pace), memory: unlimitedMemory };
+    const reading = { view, pacer: new EventLoopPacer(pace), memory: unlimitedMemoryAccount };
     return {
       shards: [0],
       shardOf: () => 0,
-      ask: (_shard, name, asked) => handlePointViewRequest(name, asked, reading),
+      ask: (_shard, name, request) => handlePointReadRequest(name, request, reading),
       release: () => view.release(),
     };
   }
@@ -146,8 +152,8 @@ function deleteCondition({ condition, fields, tags }: FieldCondition): DeleteCon
   };
   const slots: InputColumn[] = [];
   addConditionInputColumns(slots, condition);
-  const binding = bindMeasurement({ fields, columns }, slots);
-  const find = createFieldFinder(slots, columns);
+  const binding = bindColumnsToMeasurement({ fields, columns }, slots);
+  const find = createFilterFieldResolver(slots, columns);
   const isField = (name: string): boolean => columns.fields.has(name);
   return {
     fieldIds: binding.fieldIds,
@@ -158,7 +164,7 @@ function deleteCondition({ condition, fields, tags }: FieldCondition): DeleteCon
         tag: (name) => own.get(name) ?? "",
       });
       if (typeof rest === "boolean") return new Uint8Array(batch.count).fill(rest ? 1 : 0);
-      return compileFilter(rest, find)(new QueryPointBatch(batch, binding, []));
+      return compilePointFilter(rest, find)(new QueryPointBatch(batch, binding, []));
     },
   };
 }

@@ -24,7 +24,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
-import type { OutboxDelivery } from "./point-calls.ts";
+import type { KeyedOutboxEntry } from "./point-calls.ts";
 
 const ROUND_BYTES = 512 * 1024;
 /** The backlog above which writers wait. Above `BYTES_MAX`, new points are rejected. */
@@ -33,7 +33,10 @@ const BYTES_MAX = 256 * 1024 * 1024;
 const RETRY_MS = 250;
 
 /** Sends entries to their shards, and resolves when they are durable there. */
-export type DeliverOutboxEntries = (entries: readonly OutboxDelivery[], end: Key) => Promise<void>;
+export type DeliverOutboxEntries = (
+  entries: readonly KeyedOutboxEntry[],
+  end: Key,
+) => Promise<void>;
 
 interface Waiter {
   readonly key: Key;
@@ -54,12 +57,12 @@ export class PointOutbox {
    * The key prefix of the entries added in the current log record. `#sequence` is appended to form
    * each key.
    */
-  #record: Key = "";
+  #recordKeyPrefix: Key = "";
   #sequence = 0;
   #waiters: Waiter[] = [];
   /** Serializes delivery rounds and the jobs of betweenRounds(). */
   readonly #serialQueue = new SerialQueue();
-  #isPlanned = false;
+  #isRoundScheduled = false;
   #closed: CronosError | undefined;
 
   constructor(shard: Shard, clock: Clock) {
@@ -88,7 +91,7 @@ export class PointOutbox {
     this.#bytes = 0;
     this.#last = "";
     const { start, end } = prefixKeyRange(outboxPrefix);
-    for (const [key, value] of view.range(start, end)) this.#note(key, value.length);
+    for (const [key, value] of view.range(start, end)) this.#trackEntry(key, value.length);
     // Register the waiters again, so that they do not wait for entries that were rolled back.
     for (const { resolve, reject } of this.#waiters.splice(0)) {
       (this.drained() ?? Promise.resolve()).then(resolve, reject);
@@ -106,14 +109,14 @@ export class PointOutbox {
     }
     tx.atCommit((at) => {
       const record = outboxPrefix + encodeKeyU48(this.#shard.nextIndex);
-      if (record !== this.#record) {
-        this.#record = record;
+      if (record !== this.#recordKeyPrefix) {
+        this.#recordKeyPrefix = record;
         this.#sequence = 0;
       }
       const key = record + encodeKeyU32(this.#sequence++);
       const value = encodeOutboxEntry(entry);
       at.put(key, value);
-      at.onApplied(() => this.#note(key, value.length));
+      at.onApplied(() => this.#trackEntry(key, value.length));
       at.onDurable(() => this.#scheduleRound());
     });
   }
@@ -142,7 +145,7 @@ export class PointOutbox {
     return this.#serialQueue.run(job);
   }
 
-  #note(key: Key, bytes: number): void {
+  #trackEntry(key: Key, bytes: number): void {
     this.#sizes.set(key, bytes);
     this.#bytes += bytes;
     this.#last = key;
@@ -150,13 +153,13 @@ export class PointOutbox {
 
   #scheduleRound(): void {
     const deliver = this.#deliver;
-    if (this.#isPlanned || this.isEmpty || deliver === undefined) return;
-    this.#isPlanned = true;
+    if (this.#isRoundScheduled || this.isEmpty || deliver === undefined) return;
+    this.#isRoundScheduled = true;
     void this.#serialQueue.run(async () => {
-      this.#isPlanned = false;
+      this.#isRoundScheduled = false;
       while (this.#closed === undefined) {
         try {
-          return await this.#round(deliver);
+          return await this.#runDeliveryRound(deliver);
         } catch (error) {
           // If the shard's process was lost, waiters keep waiting, because the next attempt reaches
           // its replacement.
@@ -168,9 +171,9 @@ export class PointOutbox {
     });
   }
 
-  async #round(deliver: DeliverOutboxEntries): Promise<void> {
+  async #runDeliveryRound(deliver: DeliverOutboxEntries): Promise<void> {
     const shard = this.#shard;
-    const entries: OutboxDelivery[] = [];
+    const entries: KeyedOutboxEntry[] = [];
     let bytes = 0;
     for (const key of this.#sizes.keys()) {
       const value = bytes < ROUND_BYTES ? shard.current.get(key) : undefined;

@@ -7,19 +7,19 @@ import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ExportedBatch, ExportRequest } from "../../../models/series/points/export-points.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
-import type { EmptySeriesRequest, PointDeleteRequest } from "./point-store.ts";
-import type { PointViewMethod } from "./point-views.ts";
+import type { FindEmptySeriesRequest, PointDeleteRequest } from "./point-store.ts";
+import type { PointReadMethod } from "./point-views.ts";
 
 /** The key of an outbox entry, and one shard's part of that entry. */
-export type OutboxDelivery = readonly [key: Key, entry: OutboxEntry];
+export type KeyedOutboxEntry = readonly [key: Key, entry: OutboxEntry];
 
-export interface PointShardCalls {
+export interface PointShardRpcMethods {
   /**
    * Applies the entries that the shard does not have yet, and resolves when they are durable. The
    * result is the reason why the shard refuses new points, if it does. No entry of the outbox has a
    * key beyond `end`.
    */
-  apply(deliveries: readonly OutboxDelivery[], end: Key): string | undefined;
+  apply(deliveries: readonly KeyedOutboxEntry[], end: Key): string | undefined;
   /** Writes the batches in order, and resolves when they are durable. */
   store(batches: readonly WriteBatch[]): void;
   /**
@@ -29,7 +29,7 @@ export interface PointShardCalls {
   seal(): void;
   windows(policyId: number | undefined): readonly WindowId[];
   seriesIn(at: WindowId): Uint32Array;
-  empty(what: EmptySeriesRequest): Uint32Array;
+  empty(what: FindEmptySeriesRequest): Uint32Array;
   export(request: ExportRequest): ExportedBatch;
   /** Deletes the points of all series that the shard does not own in this map. */
   keepOnly(map: StoredSlotMap): void;
@@ -37,13 +37,13 @@ export interface PointShardCalls {
   bytes(): ReadonlyMap<number, number>;
   /** Opens a snapshot of the shard's points, under an id that the caller chooses. */
   open(view: number): void;
-  ask(view: number, name: PointViewMethod, asked: unknown): unknown;
+  ask(view: number, name: PointReadMethod, asked: unknown): unknown;
   release(view: number): void;
 }
 
-export interface PointShardLinks {
+export interface PointShardRpcLinks {
   readonly links: ShardLinkManager;
-  readonly service: ShardRpcClient<PointShardCalls>;
+  readonly service: ShardRpcClient<PointShardRpcMethods>;
 }
 
 const SLOT_BITS = Math.log2(HASH_SLOT_COUNT);

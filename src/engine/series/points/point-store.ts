@@ -9,7 +9,7 @@ import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ShardPointViews, PointsBySeriesAndTime } from "./point-views.ts";
+import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
 
 export interface PointDeleteRequest {
   readonly policyId: number;
@@ -34,7 +34,7 @@ export interface FieldCondition {
  * A request to find which of the listed series have no points in the listed retention policies.
  * Points in the storage window given as `but` are ignored.
  */
-export interface EmptySeriesRequest {
+export interface FindEmptySeriesRequest {
   readonly seriesIds: Uint32Array;
   readonly policyIds: readonly number[];
   readonly but?: WindowId | undefined;
@@ -61,7 +61,7 @@ export interface PointStore {
    * the operation is durable.
    */
   withEmptySeries<T>(
-    what: EmptySeriesRequest,
+    what: FindEmptySeriesRequest,
     operation: (tx: Transaction, ids: Uint32Array) => T,
   ): Promise<T>;
   withWindows(
@@ -69,5 +69,5 @@ export interface PointStore {
     operation: (tx: Transaction, windows: readonly WindowId[]) => void,
   ): Promise<void>;
   /** Opens snapshots that include all writes acknowledged so far. */
-  views(pace: PacingContext): Promise<ShardPointViews>;
+  views(pace: PacingContext): Promise<ShardPointSnapshots>;
 }

@@ -6,7 +6,7 @@ import { testSelectContext, runQuery } from "../../../../test/support/influxql/s
 import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 import { reportSeedOnFailure, rounds, seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
-import type { PointShards } from "../../../influxql/point-shards.ts";
+import type { ShardPointReader } from "../../../influxql/point-shards.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
@@ -147,7 +147,7 @@ test("for aggregates, shards send only the selected points", async (t) => {
   const { shardOf, fold } = must(shards);
   for (const call of [...mergeable, "top(f, 2)", "top(f, 1), host"]) {
     let sent = 0;
-    const counting: PointShards = {
+    const counting: ShardPointReader = {
       shardOf,
       scan: () => assert.fail(`${call} has fetched points`),
       fold: async (shard, request) => {

@@ -5,7 +5,7 @@
 import { must } from "../../../base/assert.ts";
 import type {
   PartialAggregateRequest,
-  PointShards,
+  ShardPointReader,
   ScanRequest,
 } from "../../../influxql/point-shards.ts";
 import {
@@ -19,7 +19,7 @@ import type { ReadCostRequest, StorageView } from "../../../models/series/points
 import { exportPoints } from "../../../models/series/points/export-points.ts";
 import type { ExportRequest } from "../../../models/series/points/export-points.ts";
 
-export interface PointViewContext extends ShardReadContext {
+export interface PointReadContext extends ShardReadContext {
   readonly view: StorageView;
 }
 
@@ -29,29 +29,31 @@ interface SomeSeries {
 }
 
 /** Sets of timestamps, by series id. */
-export type SeriesTimeSets = ReadonlyMap<number, ReadonlySet<bigint>>;
+export type TimestampsBySeriesId = ReadonlyMap<number, ReadonlySet<bigint>>;
 
 export interface PointsBySeriesAndTime {
   readonly policyId: number;
   readonly measurementId: number;
-  readonly times: SeriesTimeSets;
+  readonly times: TimestampsBySeriesId;
 }
 
-export const pointViewHandlers = {
-  scan: (request: ScanRequest, reading: PointViewContext) => scanSeries(request, reading),
-  fold: (request: PartialAggregateRequest, reading: PointViewContext) =>
+export const pointReadHandlers = {
+  scan: (request: ScanRequest, reading: PointReadContext) => scanSeries(request, reading),
+  fold: (request: PartialAggregateRequest, reading: PointReadContext) =>
     computePartialAggregates(request, reading),
 
-  export: async (request: ExportRequest, { view }: PointViewContext) => exportPoints(view, request),
+  export: async (request: ExportRequest, { view }: PointReadContext) => exportPoints(view, request),
 
-  windowStarts: async (policyId: number, { view }: PointViewContext) => view.windowStarts(policyId),
+  windowStarts: async (policyId: number, { view }: PointReadContext) => view.windowStarts(policyId),
 
   /** Returns the requested series that have a point in any of the time spans. */
   async withPoints(
-    asked: SomeSeries & { readonly spans: readonly (ScanRange & { readonly policyId: number })[] },
-    { view, pacer }: PointViewContext,
+    request: SomeSeries & {
+      readonly spans: readonly (ScanRange & { readonly policyId: number })[];
+    },
+    { view, pacer }: PointReadContext,
   ): Promise<number[]> {
-    const { measurementId, seriesIds, spans } = asked;
+    const { measurementId, seriesIds, spans } = request;
     const found: number[] = [];
     for (const seriesId of seriesIds) {
       const has = spans.some(({ policyId, ...span }) => {
@@ -69,14 +71,14 @@ export const pointViewHandlers = {
    * Estimates the cost of reading the series, for EXPLAIN. `files` is the maximum over all series.
    */
   async cost(
-    asked: SomeSeries & ReadCostRequest & { readonly policyId: number },
-    { view, pacer }: PointViewContext,
+    request: SomeSeries & ReadCostRequest & { readonly policyId: number },
+    { view, pacer }: PointReadContext,
   ) {
-    const { policyId, measurementId } = asked;
+    const { policyId, measurementId } = request;
     const cost = { series: 0, cachedValues: 0, blocks: 0, bytes: 0, files: 0 };
-    for (const seriesId of asked.seriesIds) {
+    for (const seriesId of request.seriesIds) {
       if (pacer.isDue()) await pacer.pause();
-      const found = view.costOf({ policyId, measurementId, seriesId }, asked);
+      const found = view.costOf({ policyId, measurementId, seriesId }, request);
       cost.series += found.windows;
       cost.cachedValues += found.cachedValues;
       cost.blocks += found.blocks;
@@ -87,11 +89,11 @@ export const pointViewHandlers = {
   },
 
   /** Returns the requested points that exist. */
-  async stored({ times, ...place }: PointsBySeriesAndTime, { view, pacer }: PointViewContext) {
+  async stored({ times, ...place }: PointsBySeriesAndTime, { view, pacer }: PointReadContext) {
     const found = new Map<number, Set<bigint>>();
     for (const [seriesId, wanted] of times) {
       const stored = new Set<bigint>();
-      for (const batch of view.scan({ ...place, seriesId }, [], rangeOfTimes(wanted))) {
+      for (const batch of view.scan({ ...place, seriesId }, [], enclosingScanRange(wanted))) {
         for (const offset of batch.offsets()) {
           const time = timeAtOffset(batch.startHour, offset);
           if (wanted.has(time)) stored.add(time);
@@ -104,36 +106,36 @@ export const pointViewHandlers = {
   },
 };
 
-export type PointViewMethod = keyof typeof pointViewHandlers;
-export type PointViewRequest<Name extends PointViewMethod> = Parameters<
-  (typeof pointViewHandlers)[Name]
+export type PointReadMethod = keyof typeof pointReadHandlers;
+export type PointReadRequest<Name extends PointReadMethod> = Parameters<
+  (typeof pointReadHandlers)[Name]
 >[0];
-export type PointViewReply<Name extends PointViewMethod> = Awaited<
-  ReturnType<(typeof pointViewHandlers)[Name]>
+export type PointReadReply<Name extends PointReadMethod> = Awaited<
+  ReturnType<(typeof pointReadHandlers)[Name]>
 >;
 
-export interface ShardPointViews {
+export interface ShardPointSnapshots {
   readonly shards: readonly number[];
   readonly shardOf: (seriesId: number) => number;
-  ask<Name extends PointViewMethod>(
+  ask<Name extends PointReadMethod>(
     shard: number,
     name: Name,
-    asked: PointViewRequest<Name>,
-  ): Promise<PointViewReply<Name>>;
+    request: PointReadRequest<Name>,
+  ): Promise<PointReadReply<Name>>;
   readonly release: () => void;
 }
 
-export function handlePointViewRequest<Name extends PointViewMethod>(
+export function handlePointReadRequest<Name extends PointReadMethod>(
   name: Name,
-  asked: unknown,
-  reading: PointViewContext,
-): Promise<PointViewReply<Name>> {
-  return pointViewHandlers[name](asked as never, reading) as Promise<PointViewReply<Name>>;
+  request: unknown,
+  reading: PointReadContext,
+): Promise<PointReadReply<Name>> {
+  return pointReadHandlers[name](request as never, reading) as Promise<PointReadReply<Name>>;
 }
 
 /** Groups series by shard, and calls `ask` for all these shards concurrently. */
 export function callOwningShards<T>(
-  { shardOf }: Pick<ShardPointViews, "shardOf">,
+  { shardOf }: Pick<ShardPointSnapshots, "shardOf">,
   seriesIds: Iterable<number>,
   ask: (shard: number, own: Uint32Array) => Promise<T>,
 ): Promise<T[]> {
@@ -144,9 +146,9 @@ export function callOwningShards<T>(
 
 /** Returns the given points that exist on any shard, and releases the views. */
 export async function findStoredPoints(
-  views: ShardPointViews,
+  views: ShardPointSnapshots,
   points: PointsBySeriesAndTime,
-): Promise<SeriesTimeSets> {
+): Promise<TimestampsBySeriesId> {
   const asking = callOwningShards(views, points.times.keys(), (shard, ids) => {
     const times = new Map(Array.from(ids, (id) => [id, must(points.times.get(id))]));
     return views.ask(shard, "stored", { ...points, times });
@@ -155,7 +157,7 @@ export async function findStoredPoints(
   return new Map(found.flatMap((own) => Array.from(own)));
 }
 
-export function pointShardsOf(views: ShardPointViews): PointShards {
+export function createShardPointReader(views: ShardPointSnapshots): ShardPointReader {
   return {
     shardOf: views.shardOf,
     scan: (shard, request) => views.ask(shard, "scan", request),
@@ -164,7 +166,7 @@ export function pointShardsOf(views: ShardPointViews): PointShards {
 }
 
 /** Returns the range from the earliest to the latest of the times. */
-export function rangeOfTimes(times: Iterable<bigint>): ScanRange {
+export function enclosingScanRange(times: Iterable<bigint>): ScanRange {
   const [first = 0n] = times;
   let from = first;
   let to = first;

@@ -2,9 +2,9 @@
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { ShardRpcClient } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
-import type { PointViewReply, ShardPointViews } from "./point-views.ts";
+import type { PointReadReply, ShardPointSnapshots } from "./point-views.ts";
 import { shardToReadSeries } from "./point-calls.ts";
-import type { PointShardCalls } from "./point-calls.ts";
+import type { PointShardRpcMethods } from "./point-calls.ts";
 
 interface WantedViews {
   readonly map: SlotMap;
@@ -14,10 +14,10 @@ interface WantedViews {
   readonly signal: CancelSignal;
 }
 
-export async function openShardPointViews(
-  service: ShardRpcClient<PointShardCalls>,
+export async function openShardPointSnapshots(
+  service: ShardRpcClient<PointShardRpcMethods>,
   { map, view, signal }: WantedViews,
-): Promise<ShardPointViews> {
+): Promise<ShardPointSnapshots> {
   signal.throwIfAborted();
   const waiting = new Set<(reason: unknown) => void>();
   // All calls share one abort listener, because hundreds may be in flight.
@@ -42,10 +42,10 @@ export async function openShardPointViews(
   return {
     shards: map.shards,
     shardOf: (seriesId) => shardToReadSeries(map, seriesId),
-    ask: async (shard, name, asked) => {
+    ask: async (shard, name, request) => {
       signal.throwIfAborted();
-      const answer = await answered(service.call(shard, "ask", view, name, asked));
-      return answer as PointViewReply<typeof name>;
+      const answer = await answered(service.call(shard, "ask", view, name, request));
+      return answer as PointReadReply<typeof name>;
     },
     release,
   };

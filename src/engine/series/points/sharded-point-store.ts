@@ -25,17 +25,17 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../common/all-settled-or-throw.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
 import { decodeSlotMap, pointsSlotMapKey } from "../../layout/rows.ts";
-import type { EmptySeriesRequest, PointDeleteRequest, PointStore } from "./point-store.ts";
+import type { FindEmptySeriesRequest, PointDeleteRequest, PointStore } from "./point-store.ts";
 import { callOwningShards, findStoredPoints } from "./point-views.ts";
-import type { ShardPointViews, PointsBySeriesAndTime } from "./point-views.ts";
+import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
 import { splitDeleteByShard, splitOutboxByShard, batchPointRemovals } from "./divide-changes.ts";
 import { PointOutbox } from "./outbox.ts";
 import { shardToReadSeries } from "./point-calls.ts";
-import type { OutboxDelivery, PointShardCalls, PointShardLinks } from "./point-calls.ts";
-import { openShardPointViews, rejectOnAbort } from "./shard-views.ts";
+import type { KeyedOutboxEntry, PointShardRpcMethods, PointShardRpcLinks } from "./point-calls.ts";
+import { openShardPointSnapshots, rejectOnAbort } from "./shard-views.ts";
 
 /** The interval at which a shard that refuses points is polled. */
-const ASK_AGAIN_MS = 1_000;
+const REFUSAL_POLL_MS = 1_000;
 
 /** The series and windows that were written while a request to the shards was in flight. */
 interface ConcurrentWrites {
@@ -59,15 +59,15 @@ export class ShardedPointStore implements PointStore {
   readonly #shard: Shard;
   readonly #local: PointStore;
   readonly #clock: Clock;
-  readonly #linked: Promise<PointShardLinks>;
-  #link: (links: PointShardLinks | Promise<never>) => void = () => {};
+  readonly #linked: Promise<PointShardRpcLinks>;
+  #link: (links: PointShardRpcLinks | Promise<never>) => void = () => {};
   #map: SlotMap;
   /** The writes in flight that bypass the outbox. */
-  readonly #direct = new Set<Promise<unknown>>();
+  readonly #directWrites = new Set<Promise<unknown>>();
   readonly #watchers = new Set<ConcurrentWrites>();
   /** The shards that refuse new points, with their reasons. */
   readonly #refusals = new Map<number, string>();
-  #askedAt = -Infinity;
+  #polledAt = -Infinity;
   #lastView = 0;
   #isFollower = false;
 
@@ -92,7 +92,7 @@ export class ShardedPointStore implements PointStore {
   }
 
   /** Connects to the shards and starts delivery. Calls that need the shards wait until then. */
-  link(links: PointShardLinks): void {
+  link(links: PointShardRpcLinks): void {
     this.#link(links);
     this.outbox.start((entries, end) => this.#deliver(entries, end));
   }
@@ -100,7 +100,7 @@ export class ShardedPointStore implements PointStore {
   /**
    * Like link(), but for a follower. Its reads do not see the entries that are still in the outbox.
    */
-  readThrough(links: PointShardLinks): void {
+  readThrough(links: PointShardRpcLinks): void {
     this.#isFollower = true;
     this.#link(links);
   }
@@ -126,20 +126,20 @@ export class ShardedPointStore implements PointStore {
 
   /** Tracks a write that bypasses the outbox. */
   trackDirectWrite<T>(write: Promise<T>): Promise<T> {
-    this.#direct.add(write);
-    return write.finally(() => this.#direct.delete(write));
+    this.#directWrites.add(write);
+    return write.finally(() => this.#directWrites.delete(write));
   }
 
   /** Waits for the writes in flight that bypass the outbox. */
   directWritesDone(): Promise<unknown> | undefined {
-    return this.#direct.size === 0 ? undefined : Promise.allSettled(this.#direct);
+    return this.#directWrites.size === 0 ? undefined : Promise.allSettled(this.#directWrites);
   }
 
   /**
    * Resolves with the call interface when the shards are up. Throws if a shard does not start in
    * time.
    */
-  async whenReachable(shards = this.#map.shards): Promise<ShardRpcClient<PointShardCalls>> {
+  async whenReachable(shards = this.#map.shards): Promise<ShardRpcClient<PointShardRpcMethods>> {
     const { links, service } = await this.#linked;
     for (const shard of shards) {
       await links.whenUp(shard);
@@ -161,7 +161,7 @@ export class ShardedPointStore implements PointStore {
       throw new CronosError("DISK_FULL", `Shard ${shard} does not accept points: ${reason}`);
     }
     if (batch.rows === 0) return;
-    for (const written of this.#watchers) note(written, batch);
+    for (const written of this.#watchers) recordConcurrentWrite(written, batch);
     this.outbox.add(tx, { kind: "points", batch });
   }
 
@@ -170,7 +170,7 @@ export class ShardedPointStore implements PointStore {
   }
 
   async seal(): Promise<void> {
-    await this.#askAll((service, shard) => service.call(shard, "seal"));
+    await this.#callAllShards((service, shard) => service.call(shard, "seal"));
   }
 
   delete(what: PointDeleteRequest): Promise<void> {
@@ -197,7 +197,9 @@ export class ShardedPointStore implements PointStore {
   }
 
   async windows(policyId?: number): Promise<readonly WindowId[]> {
-    const all = await this.#askAll((service, shard) => service.call(shard, "windows", policyId));
+    const all = await this.#callAllShards((service, shard) =>
+      service.call(shard, "windows", policyId),
+    );
     const windows = new Map(all.flat().map((window) => [nameOf(window), window]));
     return [...windows.values()].sort(
       (a, b) => a.policyId - b.policyId || a.startHour - b.startHour,
@@ -205,7 +207,9 @@ export class ShardedPointStore implements PointStore {
   }
 
   async seriesIn(at: WindowId): Promise<Uint32Array> {
-    return unionIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
+    return unionIds(
+      await this.#callAllShards((service, shard) => service.call(shard, "seriesIn", at)),
+    );
   }
 
   async retract(points: PointsBySeriesAndTime): Promise<void> {
@@ -224,10 +228,10 @@ export class ShardedPointStore implements PointStore {
   }
 
   withEmptySeries<T>(
-    what: EmptySeriesRequest,
+    what: FindEmptySeriesRequest,
     operation: (tx: Transaction, ids: Uint32Array) => T,
   ): Promise<T> {
-    return this.#watching(async ({ series }) => {
+    return this.#trackConcurrentWrites(async ({ series }) => {
       const service = await this.#drainedAndReached();
       const owners = { shardOf: (id: number) => shardToReadSeries(this.#map, id) };
       const found = await callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
@@ -244,7 +248,7 @@ export class ShardedPointStore implements PointStore {
   }
 
   withWindows(...[policyId, operation]: Parameters<PointStore["withWindows"]>): Promise<void> {
-    return this.#watching(async ({ windows }) => {
+    return this.#trackConcurrentWrites(async ({ windows }) => {
       const found = await this.windows(policyId);
       await this.#shard.execute((tx) => {
         const newer = [...windows.values()].filter((window) => window.policyId === policyId);
@@ -253,9 +257,9 @@ export class ShardedPointStore implements PointStore {
     });
   }
 
-  async views({ signal }: PacingContext): Promise<ShardPointViews> {
+  async views({ signal }: PacingContext): Promise<ShardPointSnapshots> {
     const service = await rejectOnAbort(this.#drainedAndReached(), signal);
-    return openShardPointViews(service, { map: this.#map, view: ++this.#lastView, signal });
+    return openShardPointSnapshots(service, { map: this.#map, view: ++this.#lastView, signal });
   }
 
   /**
@@ -263,20 +267,20 @@ export class ShardedPointStore implements PointStore {
    * rely on the current slot map: if it changes, the requests to drop moved points travel over the
    * same links, and so arrive later.
    */
-  async #drainedAndReached(): Promise<ShardRpcClient<PointShardCalls>> {
+  async #drainedAndReached(): Promise<ShardRpcClient<PointShardRpcMethods>> {
     if (!this.#isFollower) await this.outbox.drained();
     return this.whenReachable();
   }
 
-  async #askAll<T>(
-    ask: (service: ShardRpcClient<PointShardCalls>, shard: number) => Promise<T>,
+  async #callAllShards<T>(
+    ask: (service: ShardRpcClient<PointShardRpcMethods>, shard: number) => Promise<T>,
   ): Promise<T[]> {
     const service = await this.#drainedAndReached();
     return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));
   }
 
   /** Runs `work`. Meanwhile all points go through the outbox and are recorded in `written`. */
-  async #watching<T>(work: (written: ConcurrentWrites) => Promise<T>): Promise<T> {
+  async #trackConcurrentWrites<T>(work: (written: ConcurrentWrites) => Promise<T>): Promise<T> {
     const written = { series: new Set<number>(), windows: new Map<string, WindowId>() };
     this.#watchers.add(written);
     try {
@@ -287,7 +291,7 @@ export class ShardedPointStore implements PointStore {
     }
   }
 
-  async #deliver(entries: readonly OutboxDelivery[], end: Key): Promise<void> {
+  async #deliver(entries: readonly KeyedOutboxEntry[], end: Key): Promise<void> {
     // Before delivering a drop, wait for writes that bypass the outbox. If they arrived after it,
     // their points would never be deleted.
     if (entries.some(([, { kind }]) => kind === "drop")) await this.directWritesDone();
@@ -301,8 +305,8 @@ export class ShardedPointStore implements PointStore {
 
   #pollRefusingShards(): Promise<void> | undefined {
     const now = this.#clock.monotonic();
-    if (this.#refusals.size === 0 || now - this.#askedAt < ASK_AGAIN_MS) return undefined;
-    this.#askedAt = now;
+    if (this.#refusals.size === 0 || now - this.#polledAt < REFUSAL_POLL_MS) return undefined;
+    this.#polledAt = now;
     const asking = Array.from(this.#refusals.keys(), async (shard) => {
       if (!this.#map.shards.includes(shard)) return this.#setRefusal(shard, undefined);
       this.#setRefusal(
@@ -319,7 +323,7 @@ export class ShardedPointStore implements PointStore {
   }
 }
 
-function note({ series, windows }: ConcurrentWrites, batch: WriteBatch): void {
+function recordConcurrentWrite({ series, windows }: ConcurrentWrites, batch: WriteBatch): void {
   const { policyId, windowHours } = batch;
   for (let row = 0; row < batch.rows; row++) {
     series.add(batch.seriesIds[row] as number);

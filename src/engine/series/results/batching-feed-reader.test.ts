@@ -5,7 +5,7 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { FEED_BATCH_BYTES_MAX, BatchingFeedReader } from "./batching-feed-reader.ts";
-import { SeriesFeed } from "./series-feed.ts";
+import { SeriesWriteFeed } from "./series-feed.ts";
 import type { SeriesFeedItem } from "./series-feed.ts";
 
 test("BatchingFeedReader combines queued writes, and advances its position after they are processed", async () => {
@@ -16,7 +16,7 @@ test("BatchingFeedReader combines queued writes, and advances its position after
     await shard.execute((tx) => points.write(tx, batch));
   };
   const before = shard.durableIndex;
-  const reader = new BatchingFeedReader(new SeriesFeed(shard).read(), clock);
+  const reader = new BatchingFeedReader(new SeriesWriteFeed(shard).read(), clock);
   const timesOf = ({ value }: IteratorResult<SeriesFeedItem, undefined>): number[] => {
     assert.ok(value?.kind === "points");
     return value.batches.map(({ nanos }) => nanos[0] as number);
@@ -44,7 +44,7 @@ test("BatchingFeedReader combines queued writes, and advances its position after
 test("BatchingFeedReader combines fewer writes if they have long strings", async () => {
   const { shard, clock } = await openTestShard();
   const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
-  const reader = new BatchingFeedReader(new SeriesFeed(shard).read(), clock);
+  const reader = new BatchingFeedReader(new SeriesWriteFeed(shard).read(), clock);
   const point = { seriesId: 1, time: 1n, fields: { 0: "x".repeat(FEED_BATCH_BYTES_MAX / 64) } };
   const batch = seriesBatch(Array.from({ length: 32 }, () => point));
   for (let writes = 0; writes < 3; writes++) await shard.execute((tx) => points.write(tx, batch));

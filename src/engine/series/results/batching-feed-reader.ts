@@ -27,7 +27,7 @@ export class BatchingFeedReader implements SeriesFeedReader {
   /** The pending read of the next write. */
   #next: Next | undefined;
   /** The position before the item that the consumer is processing, if any. */
-  #before: LogIndex | undefined;
+  #positionBeforeItem: LogIndex | undefined;
   #upToDateAt: number;
 
   constructor(reader: SeriesFeedReader, clock: Clock) {
@@ -37,11 +37,11 @@ export class BatchingFeedReader implements SeriesFeedReader {
   }
 
   get position(): LogIndex {
-    return this.#before ?? this.#reader.position;
+    return this.#positionBeforeItem ?? this.#reader.position;
   }
 
   get isUpToDate(): boolean {
-    return this.#before === undefined && this.#reader.isUpToDate;
+    return this.#positionBeforeItem === undefined && this.#reader.isUpToDate;
   }
 
   /** The time in ms since the consumer was last up to date. */
@@ -56,14 +56,14 @@ export class BatchingFeedReader implements SeriesFeedReader {
   async next(): Next {
     const first = await this.#first();
     if (first.done === true) return first;
-    this.#before = this.#reader.position;
+    this.#positionBeforeItem = this.#reader.position;
     if (first.value.kind === "gap") return first;
     const writes = [first.value];
     let rows = rowsOf(first.value);
     let { bytes } = first.value;
     const soon = this.#soon();
     while (rows < FEED_BATCH_ROWS_MAX && bytes < FEED_BATCH_BYTES_MAX) {
-      const more = await Promise.race([this.#ask(), soon]);
+      const more = await Promise.race([this.#requestNext(), soon]);
       if (more === undefined || more.done === true || more.value.kind === "gap") break;
       this.#next = undefined;
       writes.push(more.value);
@@ -78,9 +78,9 @@ export class BatchingFeedReader implements SeriesFeedReader {
   }
 
   async #first(): Next {
-    const next = this.#next ?? this.#ask();
+    const next = this.#next ?? this.#requestNext();
     // Treat the previous item as processed, because the consumer is asking for the next one.
-    this.#before = undefined;
+    this.#positionBeforeItem = undefined;
     const { isUpToDate } = this.#reader;
     const first = await next;
     if (isUpToDate) this.#upToDateAt = this.#clock.now();
@@ -88,7 +88,7 @@ export class BatchingFeedReader implements SeriesFeedReader {
     return first;
   }
 
-  #ask(): Next {
+  #requestNext(): Next {
     const next = this.#reader.next();
     // Avoid an unhandled rejection. The next() call that awaits this read gets the error.
     next.catch(() => {});

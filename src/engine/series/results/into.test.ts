@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import { chunkToTargetLines, tagColumnsOf, writeSelectInto } from "./into.ts";
+import { chunkToIntoLineProtocol, columnsWrittenAsTags, writeSelectInto } from "./into.ts";
 
 const target = { database: "", policy: "", name: "copy", isSameName: false };
 const chunk: SeriesChunk = {
@@ -18,20 +18,20 @@ const chunk: SeriesChunk = {
 };
 
 function written(tagColumns: ReadonlySet<string> = new Set()): string {
-  return chunkToTargetLines(chunk, target, tagColumns).join("\n");
+  return chunkToIntoLineProtocol(chunk, target, tagColumns).join("\n");
 }
 
-test("chunkToTargetLines() writes columns as fields and leaves out rows without values", () => {
+test("chunkToIntoLineProtocol() writes columns as fields and leaves out rows without values", () => {
   assert.equal(written(), 'copy,zone=x\\ y top=5i,host="a" 1');
 });
 
-test("chunkToTargetLines() keeps the tag arguments of top() as tags", () => {
+test("chunkToIntoLineProtocol() keeps the tag arguments of top() as tags", () => {
   const [statement] = parseQuery("SELECT top(v, host, 1) INTO copy FROM m");
   assert.ok(statement?.kind === "select");
-  assert.equal(written(tagColumnsOf(statement)), "copy,zone=x\\ y,host=a top=5i 1");
+  assert.equal(written(columnsWrittenAsTags(statement)), "copy,zone=x\\ y,host=a top=5i 1");
 });
 
-test("chunkToTargetLines() keeps the bins of histogram() apart as tags", () => {
+test("chunkToIntoLineProtocol() keeps the bins of histogram() apart as tags", () => {
   const [statement] = parseQuery("SELECT histogram(v, 10) INTO copy FROM m");
   assert.ok(statement?.kind === "select");
   const bins: SeriesChunk = {
@@ -43,16 +43,16 @@ test("chunkToTargetLines() keeps the bins of histogram() apart as tags", () => {
       [0n, 20, 1],
     ],
   };
-  assert.deepEqual(chunkToTargetLines(bins, target, tagColumnsOf(statement)), [
+  assert.deepEqual(chunkToIntoLineProtocol(bins, target, columnsWrittenAsTags(statement)), [
     "copy,zone=x\\ y,bucket_start=10 count=3i 0",
     "copy,zone=x\\ y,bucket_start=20 count=1i 0",
   ]);
 });
 
-test("chunkToTargetLines() names the measurement after a tag", () => {
+test("chunkToIntoLineProtocol() names the measurement after a tag", () => {
   const split = { ...target, splitBy: "zone" };
   const lines = (tags: SeriesChunk["tags"]): string =>
-    chunkToTargetLines({ ...chunk, tags }, split, new Set()).join("\n");
+    chunkToIntoLineProtocol({ ...chunk, tags }, split, new Set()).join("\n");
   assert.equal(lines([["zone", "x y"]]), 'copy.x\\ y,zone=x\\ y top=5i,host="a" 1');
   assert.equal(lines([["zone", ""]]), 'copy top=5i,host="a" 1');
   assert.throws(() => lines([]), /INTO copy\.\[zone\] needs GROUP BY zone/);

@@ -1,17 +1,17 @@
 /** Implements SELECT … INTO by converting result rows to line protocol and writing them. */
 import type { Expression, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
-import type { GroupNameAndTags, SeriesChunk, Value } from "../../../influxql/result.ts";
+import type { GroupNameAndTags, SeriesChunk, CellValue } from "../../../influxql/result.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
 import { isTopOrBottom } from "../../../influxql/functions/function-traits.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
+import { someSubexpression } from "../../../influxql/walk.ts";
 import { escapeTag } from "../../../models/series/index/series-tags.ts";
 import type { ResultSeries } from "./query-result.ts";
 import { formatLineFieldValue } from "./line-format.ts";
 import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 
 /** Writes line protocol. If points are rejected, resolves with InfluxDB 1.x's error message. */
-export type WriteLines = (request: {
+export type LineProtocolWriter = (request: {
   readonly database: string;
   readonly policy: string;
   readonly lines: Uint8Array;
@@ -27,11 +27,11 @@ const BULK_CHARACTERS = 512 * 1024;
 export async function writeSelectInto(
   chunks: AsyncIterable<SeriesChunk>,
   { into, fields }: Pick<SelectStatement, "into" | "fields">,
-  write: WriteLines,
+  write: LineProtocolWriter,
 ): Promise<{ readonly count: number; readonly message: string | undefined }> {
   if (into === undefined) throw new QueryError("a continuous query needs INTO");
   const { database, policy } = into;
-  const tagColumns = tagColumnsOf({ fields });
+  const tagColumns = columnsWrittenAsTags({ fields });
   let count = 0;
   let message: string | undefined;
   let lines: string[] = [];
@@ -45,7 +45,7 @@ export async function writeSelectInto(
     message ??= report.message;
   };
   for await (const chunk of chunks) {
-    for (const line of chunkToTargetLines(chunk, into, tagColumns)) {
+    for (const line of chunkToIntoLineProtocol(chunk, into, tagColumns)) {
       lines.push(line);
       length += line.length;
       if (length >= BULK_CHARACTERS) await flush();
@@ -56,7 +56,7 @@ export async function writeSelectInto(
 }
 
 /** Converts the rows of a chunk to lines. Rows without any value are skipped. */
-export function chunkToTargetLines(
+export function chunkToIntoLineProtocol(
   chunk: SeriesChunk,
   target: IntoTarget,
   tagColumns: ReadonlySet<string>,
@@ -72,16 +72,18 @@ export function chunkToTargetLines(
       fields.push(`${escapeTag(column)}=${formatLineFieldValue(value, chunk.types[at])}`);
     }
     const hasOwnTags = tagColumns.size > 0;
-    const series = hasOwnTags ? formatSeriesKey(name, tagsOfRow(chunk, row, tagColumns)) : head;
+    const series = hasOwnTags
+      ? formatSeriesKey(name, targetTagsOfRow(chunk, row, tagColumns))
+      : head;
     if (fields.length > 0) lines.push(`${series} ${fields.join(",")} ${row[0]}`);
   }
   return lines;
 }
 
-/** Returns the tags of the point that chunkToTargetLines() writes for a row. */
-export function tagsOfRow(
+/** Returns the tags of the point that chunkToIntoLineProtocol() writes for a row. */
+export function targetTagsOfRow(
   chunk: SeriesChunk,
-  row: readonly Value[],
+  row: readonly CellValue[],
   tagColumns: ReadonlySet<string>,
 ): SeriesChunk["tags"] {
   const own = chunk.columns.flatMap((column, at) => {
@@ -115,9 +117,11 @@ export function targetMeasurementName(
  * Returns the columns that become tags: the tag arguments of top() and bottom(), and the bins of
  * histogram(). Bins share a timestamp, so they would otherwise overwrite each other.
  */
-export function tagColumnsOf({ fields }: Pick<SelectStatement, "fields">): ReadonlySet<string> {
+export function columnsWrittenAsTags({
+  fields,
+}: Pick<SelectStatement, "fields">): ReadonlySet<string> {
   const names = fields.flatMap(({ expression }) => {
-    if (anyExpression(expression, isHistogram)) return [histogramBinColumn];
+    if (someSubexpression(expression, isHistogram)) return [histogramBinColumn];
     if (expression.kind !== "call" || !isTopOrBottom(expression)) return [];
     return expression.args.slice(1, -1).flatMap((arg) => {
       return arg.kind === "reference" ? [arg.name] : [];

@@ -1,6 +1,6 @@
 /** Formats result rows as InfluxDB 1.x line protocol, which subscriptions send. */
 import type { ColumnType } from "../../../influxql/column-type.ts";
-import type { SeriesChunk, Value } from "../../../influxql/result.ts";
+import type { SeriesChunk, CellValue } from "../../../influxql/result.ts";
 import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 
 /**
@@ -14,7 +14,7 @@ export function chunkToLineProtocol({ name, tags, columns, types, rows }: Series
   for (const row of rows) {
     const fields: string[] = [];
     for (let at = 1; at < row.length; at++) {
-      const value = row[at] as Value;
+      const value = row[at] as CellValue;
       if (value === null) continue;
       fields.push(`${keys[at] as string}=${formatLineFieldValue(value, types[at] as ColumnType)}`);
     }
@@ -29,7 +29,7 @@ export function escapeFieldName(text: string): string {
 }
 
 export function formatLineFieldValue(
-  value: Exclude<Value, null>,
+  value: Exclude<CellValue, null>,
   type: ColumnType | undefined,
 ): string {
   if (typeof value === "string") return `"${value.replace(/["\\]/g, "\\$&")}"`;

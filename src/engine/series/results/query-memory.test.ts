@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryScope } from "../../../influxql/memory-account.ts";
-import { QueryMemory } from "./query-memory.ts";
+import { ScopedMemoryAccount } from "../../../influxql/memory-account.ts";
+import { QueryMemoryBudget } from "./query-memory.ts";
 
 const MB = 1024 * 1024;
 
 test("hold() enforces the shared limit, and suggests a remedy", () => {
-  const memory = new QueryMemory(10 * MB);
-  const one = new MemoryScope(memory);
-  const two = new MemoryScope(memory);
+  const memory = new QueryMemoryBudget(10 * MB);
+  const one = new ScopedMemoryAccount(memory);
+  const two = new ScopedMemoryAccount(memory);
   one.hold(6 * MB);
   assert.throws(() => two.hold(5 * MB), {
     code: "TOO_LARGE",
@@ -23,8 +23,8 @@ test("hold() enforces the shared limit, and suggests a remedy", () => {
 });
 
 test("hold() tries to evict idle queries before it fails", () => {
-  const memory = new QueryMemory(10);
-  const idle = new MemoryScope(memory);
+  const memory = new QueryMemoryBudget(10);
+  const idle = new ScopedMemoryAccount(memory);
   idle.hold(8);
   memory.onFull(() => false);
   memory.onFull(() => {
@@ -37,7 +37,7 @@ test("hold() tries to evict idle queries before it fails", () => {
 });
 
 test("hold() accepts any amount if there is no limit", () => {
-  const memory = new QueryMemory(0);
+  const memory = new QueryMemoryBudget(0);
   memory.hold(1e15);
   assert.equal(memory.held, 1e15);
 });

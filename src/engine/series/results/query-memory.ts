@@ -7,7 +7,7 @@ import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 
 const MB = 1024 * 1024;
 
-export class QueryMemory implements MemoryAccount {
+export class QueryMemoryBudget implements MemoryAccount {
   readonly #evictors: (() => boolean)[] = [];
   #bytesMax = 0;
   #held = 0;
@@ -36,7 +36,7 @@ export class QueryMemory implements MemoryAccount {
 
   hold(bytes: number): void {
     while (this.#held + bytes > this.#bytesMax) {
-      if (!this.#evictors.some((end) => end())) throw this.#tooMuch(bytes);
+      if (!this.#evictors.some((end) => end())) throw this.#limitError(bytes);
     }
     this.#held += bytes;
   }
@@ -45,7 +45,7 @@ export class QueryMemory implements MemoryAccount {
     this.#held -= bytes;
   }
 
-  #tooMuch(bytes: number): CronosError {
+  #limitError(bytes: number): CronosError {
     const needed = `${Math.ceil((this.#held + bytes) / MB)}MB/${Math.floor(this.#bytesMax / MB)}MB`;
     return new CronosError(
       "TOO_LARGE",

@@ -83,10 +83,10 @@ export class QueryRegistry {
   }
 
   /** The queries that a user may see: its own, and those on databases that it may read. */
-  visibleTo(asker: QueryCaller): readonly RunningQuery[] {
+  visibleTo(caller: QueryCaller): readonly RunningQuery[] {
     return this.list().filter(({ sender, databases = [] }) => {
-      if (asker.isAdmin || sender === asker.id) return true;
-      return databases.length > 0 && databases.every((name) => asker.mayRead(name));
+      if (caller.isAdmin || sender === caller.id) return true;
+      return databases.length > 0 && databases.every((name) => caller.mayRead(name));
     });
   }
 

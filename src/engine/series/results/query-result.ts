@@ -1,11 +1,11 @@
 /** The types of a streamed query result: chunks of rows, and the outcome of each statement. */
 import type { ErrorCode } from "../../../base/errors.ts";
-import type { SeriesChunk, Value } from "../../../influxql/result.ts";
+import type { SeriesChunk, CellValue } from "../../../influxql/result.ts";
 
 /**
  * One value in a result row. A list occurs only in the destinations column of SHOW SUBSCRIPTIONS.
  */
-export type ResultCell = Value | readonly string[];
+export type ResultCell = CellValue | readonly string[];
 
 /** Some rows of one series. A table without a name has the name "". */
 export interface ResultSeries extends Omit<SeriesChunk, "rows"> {
@@ -22,7 +22,7 @@ export interface StatementMessage {
  * One item of a query's result. Each statement in turn produces any number of "series" events and
  * one "end" event.
  */
-export type QueryEvent =
+export type QueryResultItem =
   | { readonly kind: "series"; readonly statementId: number; readonly series: ResultSeries }
   | {
       readonly kind: "end";
@@ -35,7 +35,7 @@ export type QueryEvent =
     };
 
 /** Returns a result series without times and tags, as SHOW statements produce. */
-export function resultTable(
+export function createResultTable(
   columns: readonly string[],
   rows: readonly (readonly ResultCell[])[],
   name = "",

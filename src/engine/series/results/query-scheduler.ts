@@ -15,8 +15,8 @@ type Resume = () => void;
 
 export class QueryScheduler {
   readonly #clock: Clock;
-  readonly #young: Resume[] = [];
-  readonly #others: Resume[] = [];
+  readonly #priorityQueue: Resume[] = [];
+  readonly #normalQueue: Resume[] = [];
   #ticks = 0;
   #isWoken = false;
 
@@ -28,7 +28,7 @@ export class QueryScheduler {
   join(): () => Promise<void> {
     let had = 0;
     return () => {
-      const queue = had++ < PRIORITY_SLICES ? this.#young : this.#others;
+      const queue = had++ < PRIORITY_SLICES ? this.#priorityQueue : this.#normalQueue;
       return new Promise((resolve) => {
         queue.push(resolve);
         this.#wake();
@@ -42,10 +42,10 @@ export class QueryScheduler {
     this.#clock.soon(() => {
       this.#isWoken = false;
       const isForOthers = ++this.#ticks % OTHERS_EVERY === 0;
-      const first = isForOthers ? this.#others : this.#young;
-      const second = isForOthers ? this.#young : this.#others;
+      const first = isForOthers ? this.#normalQueue : this.#priorityQueue;
+      const second = isForOthers ? this.#priorityQueue : this.#normalQueue;
       (first.shift() ?? second.shift())?.();
-      if (this.#young.length + this.#others.length > 0) this.#wake();
+      if (this.#priorityQueue.length + this.#normalQueue.length > 0) this.#wake();
     });
   }
 }

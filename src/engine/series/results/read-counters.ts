@@ -1,9 +1,13 @@
 /** Counts the series, batches and points that a query scans, for EXPLAIN ANALYZE. */
-import type { RequestedSeries, PointShards, ReadCount } from "../../../influxql/point-shards.ts";
-import type { SelectData } from "../../../influxql/select-data.ts";
+import type {
+  RequestedSeries,
+  ShardPointReader,
+  BatchAndPointCounts,
+} from "../../../influxql/point-shards.ts";
+import type { SelectDataSource } from "../../../influxql/select-data.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 
-export class ReadCounters {
+export class QueryReadCounters {
   readonly #series = new Set<number>();
   batches = 0;
   points = 0;
@@ -14,7 +18,7 @@ export class ReadCounters {
   }
 
   /** Wraps a data source so that its scans are counted. */
-  wrap(data: SelectData): SelectData {
+  wrap(data: SelectDataSource): SelectDataSource {
     return {
       policyId: (database, policy) => data.policyId(database, policy),
       measurementNames: (policyId) => data.measurementNames(policyId),
@@ -23,20 +27,20 @@ export class ReadCounters {
       seriesWithTag: (measurement, key, value) => data.seriesWithTag(measurement, key, value),
       tagValues: (measurement, key) => data.tagValues(measurement, key),
       tagsOf: (measurement, seriesId) => data.tagsOf(measurement, seriesId),
-      scan: (place, fieldIds, range) => {
-        this.#series.add(place.seriesId);
-        return this.#counted(data.scan(place, fieldIds, range));
+      scan: (location, fieldIds, range) => {
+        this.#series.add(location.seriesId);
+        return this.#counted(data.scan(location, fieldIds, range));
       },
     };
   }
 
   /** Wraps the shards so that their scans and partial aggregations are counted. */
-  wrapShards(shards: PointShards): PointShards {
-    const counted = <T extends ReadCount>(
-      asked: readonly RequestedSeries[],
+  wrapShards(shards: ShardPointReader): ShardPointReader {
+    const counted = <T extends BatchAndPointCounts>(
+      requested: readonly RequestedSeries[],
       answers: readonly T[],
     ) => {
-      for (const [, id] of asked) this.#series.add(id);
+      for (const [, id] of requested) this.#series.add(id);
       for (const { batches, points } of answers) {
         this.batches += batches;
         this.points += points;

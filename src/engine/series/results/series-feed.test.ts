@@ -6,11 +6,11 @@ import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts"
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { logIndex } from "../../../base/ids.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
-import { FEED_QUEUE_BYTES_MAX, SeriesFeed } from "./series-feed.ts";
+import { FEED_QUEUE_BYTES_MAX, SeriesWriteFeed } from "./series-feed.ts";
 import type { SeriesFeedItem } from "./series-feed.ts";
 
 interface Fixture extends TestShard {
-  readonly feed: SeriesFeed;
+  readonly feed: SeriesWriteFeed;
   readonly points: SeriesStorage;
   /** Writes one record of `rows` points, all of which have this time. */
   readonly write: (time: number, rows?: number) => Promise<void>;
@@ -25,7 +25,7 @@ async function fixture(): Promise<Fixture> {
     const batch = seriesBatch(Array.from({ length: rows }, () => point));
     return parts.shard.execute((tx) => points.write(tx, batch));
   };
-  return { ...parts, points, feed: new SeriesFeed(parts.shard), write };
+  return { ...parts, points, feed: new SeriesWriteFeed(parts.shard), write };
 }
 
 /** Reads the given number of writes, and returns the times of their points. */

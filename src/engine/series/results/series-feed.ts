@@ -84,19 +84,19 @@ export type WriteBatchFilter = (batches: readonly WriteBatch[]) => boolean;
 export type SeriesFeedPoints = SeriesFeedItem & { readonly kind: "points" };
 type Source = Pick<Shard, "observe" | "durableIndex" | "durable" | "holdLog">;
 
-export class SeriesFeed {
+export class SeriesWriteFeed {
   readonly #shard: Source;
   readonly #live = new Set<FeedReader>();
   readonly #isSharded: () => boolean;
-  #pump: AsyncIterableIterator<LogRecord> | undefined;
-  /** The last record that the shared log reader (`#pump`) has dispatched. */
-  #pumped: LogIndex;
+  #sharedReader: AsyncIterableIterator<LogRecord> | undefined;
+  /** The last record that the shared log reader (`#sharedReader`) has dispatched. */
+  #lastDispatched: LogIndex;
 
-  /** `isSpread` returns true if other shards also store points. */
-  constructor(shard: Source, isSpread = (): boolean => false) {
+  /** `isSharded` returns true if other shards also store points. */
+  constructor(shard: Source, isSharded = (): boolean => false) {
     this.#shard = shard;
-    this.#isSharded = isSpread;
-    this.#pumped = shard.durableIndex;
+    this.#isSharded = isSharded;
+    this.#lastDispatched = shard.durableIndex;
   }
 
   /**
@@ -117,8 +117,8 @@ export class SeriesFeed {
 
   /** Stops the shared log reader. Feed readers end when the shard closes. */
   close(): void {
-    void this.#pump?.return?.();
-    this.#pump = undefined;
+    void this.#sharedReader?.return?.();
+    this.#sharedReader = undefined;
   }
 
   /** Returns the log records starting at `from`, for a reader that has to catch up. */
@@ -146,7 +146,7 @@ export class SeriesFeed {
 
   /** The last record that the shared log reader has dispatched to the feed readers. */
   get pumped(): LogIndex {
-    return this.#pumped;
+    return this.#lastDispatched;
   }
 
   /** Prevents trimming of the log. See Shard.holdLog(). */
@@ -159,12 +159,12 @@ export class SeriesFeed {
    * has not caught up yet.
    */
   join(reader: FeedReader, last: LogIndex): boolean {
-    if (this.#pump === undefined) {
+    if (this.#sharedReader === undefined) {
       if (last < this.#shard.durableIndex) return false;
-      this.#pumped = last;
-      this.#pump = this.#shard.observe(logIndex(last + 1));
-      void this.#run(this.#pump);
-    } else if (last < this.#pumped) return false;
+      this.#lastDispatched = last;
+      this.#sharedReader = this.#shard.observe(logIndex(last + 1));
+      void this.#run(this.#sharedReader);
+    } else if (last < this.#lastDispatched) return false;
     this.#live.add(reader);
     return true;
   }
@@ -178,16 +178,16 @@ export class SeriesFeed {
     let failure: unknown;
     try {
       for await (const record of pump) {
-        if (this.#pump !== pump) return;
-        this.#pumped = record.index;
+        if (this.#sharedReader !== pump) return;
+        this.#lastDispatched = record.index;
         const fed = pointsOf(record);
         if (fed !== undefined) for (const reader of this.#live) reader.take(fed);
       }
     } catch (error) {
       failure = error;
     }
-    if (this.#pump !== pump) return;
-    this.#pump = undefined;
+    if (this.#sharedReader !== pump) return;
+    this.#sharedReader = undefined;
     const readers = [...this.#live];
     this.#live.clear();
     for (const reader of readers) {
@@ -199,7 +199,7 @@ export class SeriesFeed {
 
 /** One reader of the feed. Calls of next() must not overlap. */
 class FeedReader implements SeriesFeedReader {
-  readonly #feed: SeriesFeed;
+  readonly #feed: SeriesWriteFeed;
   /** The items that the shared log reader has queued, oldest first. */
   #queue: SeriesFeedItem[] = [];
   #queuedBytes = 0;
@@ -220,7 +220,7 @@ class FeedReader implements SeriesFeedReader {
   readonly #wants: (fed: SeriesFeedPoints) => boolean;
   readonly #release: () => void;
 
-  constructor(feed: SeriesFeed, from: LogIndex, wants: (fed: SeriesFeedPoints) => boolean) {
+  constructor(feed: SeriesWriteFeed, from: LogIndex, wants: (fed: SeriesFeedPoints) => boolean) {
     this.#feed = feed;
     this.#wants = wants;
     this.#last = logIndex(from - 1);
@@ -361,8 +361,8 @@ class FeedReader implements SeriesFeedReader {
 }
 
 function bytesOf({ rows, values, texts }: WriteBatch): number {
-  const ofTexts = texts.reduce((bytes, text) => bytes + TEXT_BYTES + text.length, 0);
-  return rows * ROW_BYTES + values.length * VALUE_BYTES + ofTexts;
+  const textBytes = texts.reduce((bytes, text) => bytes + TEXT_BYTES + text.length, 0);
+  return rows * ROW_BYTES + values.length * VALUE_BYTES + textBytes;
 }
 
 function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
@@ -410,9 +410,9 @@ export function affectedMeasurements(
   batches: readonly WriteBatch[],
   removals: readonly PointRemoval[] = [],
 ): MeasurementInPolicy[] {
-  const places = new Map<string, MeasurementInPolicy>();
+  const measurements = new Map<string, MeasurementInPolicy>();
   for (const { policyId, measurementId } of removals) {
-    places.set(`${policyId} ${measurementId}`, { policyId, measurementId });
+    measurements.set(`${policyId} ${measurementId}`, { policyId, measurementId });
   }
   for (const { policyId, rows, measurementIds } of batches) {
     let last = -1;
@@ -420,8 +420,8 @@ export function affectedMeasurements(
       const measurementId = measurementIds[row] as number;
       if (measurementId === last) continue;
       last = measurementId;
-      places.set(`${policyId} ${measurementId}`, { policyId, measurementId });
+      measurements.set(`${policyId} ${measurementId}`, { policyId, measurementId });
     }
   }
-  return [...places.values()];
+  return [...measurements.values()];
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { QueryEvent, ResultSeries } from "./query-result.ts";
+import type { QueryResultItem, ResultSeries } from "./query-result.ts";
 import {
   COLLECTED_ROWS_MAX,
   RowObjectConverter,
@@ -16,13 +16,13 @@ const piece: ResultSeries = {
   rows: [[1_000_000n, 1]],
   isPartial: false,
 };
-const end: QueryEvent = { kind: "end", statementId: 0, messages: [], error: undefined };
+const end: QueryResultItem = { kind: "end", statementId: 0, messages: [], error: undefined };
 
-async function* events(...all: readonly QueryEvent[]): AsyncGenerator<QueryEvent> {
+async function* events(...all: readonly QueryResultItem[]): AsyncGenerator<QueryResultItem> {
   yield* all;
 }
 
-function rows(series: ResultSeries): QueryEvent {
+function rows(series: ResultSeries): QueryResultItem {
   return { kind: "series", statementId: 0, series };
 }
 
@@ -76,7 +76,7 @@ test("collectResultSeries rejects a result with too many rows", async () => {
 });
 
 test("streamResultRows throws the error of a statement after its rows", async () => {
-  const failed: QueryEvent = { ...end, statementId: 1, error: "no", code: "TIMEOUT" };
+  const failed: QueryResultItem = { ...end, statementId: 1, error: "no", code: "TIMEOUT" };
   const found = streamResultRows(events(rows(piece), end, failed));
   assert.deepEqual((await found.next()).value, { time: 1, v: 1 });
   await assert.rejects(found.next(), {

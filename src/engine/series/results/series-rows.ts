@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
-import type { ResultCell, QueryEvent, ResultSeries } from "./query-result.ts";
+import type { ResultCell, QueryResultItem, ResultSeries } from "./query-result.ts";
 
 /** The maximum number of rows in a collected result. Larger results must be streamed. */
 export const COLLECTED_ROWS_MAX = 1_000_000;
@@ -65,7 +65,7 @@ export class RowObjectConverter<Row> {
 
 /** Yields the rows of all series. A statement's error is thrown after the rows that precede it. */
 export async function* streamResultRows<Row>(
-  events: AsyncIterable<QueryEvent>,
+  events: AsyncIterable<QueryResultItem>,
   times?: SeriesTimes,
 ): AsyncGenerator<Row, undefined, undefined> {
   const reader = new RowObjectConverter<Row>(times);
@@ -84,7 +84,7 @@ interface CollectedSeries<Row> extends SeriesResult<Row> {
  * Collects all series. Rejects if a statement fails, or with TOO_LARGE if there are too many rows.
  */
 export async function collectResultSeries<Row>(
-  events: AsyncIterable<QueryEvent>,
+  events: AsyncIterable<QueryResultItem>,
   times?: SeriesTimes,
 ): Promise<readonly SeriesResult<Row>[]> {
   const reader = new RowObjectConverter<Row>(times);
@@ -113,7 +113,11 @@ export async function collectResultSeries<Row>(
   return all;
 }
 
-function throwFailure({ error, code, statementId }: Extract<QueryEvent, { kind: "end" }>): void {
+function throwFailure({
+  error,
+  code,
+  statementId,
+}: Extract<QueryResultItem, { kind: "end" }>): void {
   if (error === undefined) return;
   const details = { statement: statementId };
   throw new CronosError(code ?? "INVALID_ARGUMENT", error, { details });

@@ -3,7 +3,7 @@
  * kept in memory.
  */
 import { Heap } from "../../../base/heap.ts";
-import { sortInSteps } from "../state/steps.ts";
+import { sortStringsPausable } from "../state/steps.ts";
 import type { PausableSteps } from "../state/steps.ts";
 
 /**
@@ -12,11 +12,11 @@ import type { PausableSteps } from "../state/steps.ts";
  */
 const HEAP_MAX = 10_000;
 
-export class SmallestStrings {
+export class SmallestStringsCollector {
   readonly #count: number;
   readonly #all: string[] = [];
   /** A max-heap of the smallest strings so far. */
-  readonly #first = new Heap<string>((a, b) => a > b);
+  readonly #heap = new Heap<string>((a, b) => a > b);
 
   constructor(count: number) {
     this.#count = count;
@@ -24,8 +24,8 @@ export class SmallestStrings {
 
   add(text: string): void {
     if (this.#count > HEAP_MAX) this.#all.push(text);
-    else if (this.#first.size < this.#count) this.#first.push(text);
-    else if (text < (this.#first.peek() ?? "")) this.#first.replace(text);
+    else if (this.#heap.size < this.#count) this.#heap.push(text);
+    else if (text < (this.#heap.peek() ?? "")) this.#heap.replace(text);
   }
 
   /**
@@ -33,9 +33,9 @@ export class SmallestStrings {
    * afterwards.
    */
   sorted(): PausableSteps<string[]> {
-    for (let last = this.#first.pop(); last !== undefined; last = this.#first.pop()) {
+    for (let last = this.#heap.pop(); last !== undefined; last = this.#heap.pop()) {
       this.#all.push(last);
     }
-    return sortInSteps(this.#all);
+    return sortStringsPausable(this.#all);
   }
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { createSourcePredicate } from "./statement-sources.ts";
+import { createReadsMeasurementPredicate } from "./statement-sources.ts";
 
 function select(text: string): SelectStatement {
   const [statement] = parseQuery(text);
@@ -13,10 +13,14 @@ function select(text: string): SelectStatement {
 
 const place = { database: "db", policy: "" };
 
-test("createSourcePredicate handles names, patterns, subqueries and joins", async () => {
+test("createReadsMeasurementPredicate handles names, patterns, subqueries and joins", async () => {
   const { models, a } = await openSeriesFixture();
   const reads = (text: string): boolean => {
-    return createSourcePredicate(select(text), place, models.catalog)(a.policyId, a.measurementId);
+    return createReadsMeasurementPredicate(
+      select(text),
+      place,
+      models.catalog,
+    )(a.policyId, a.measurementId);
   };
   assert.equal(reads("SELECT v FROM cpu"), true);
   assert.equal(reads("SELECT v FROM mem"), false);
@@ -28,10 +32,10 @@ test("createSourcePredicate handles names, patterns, subqueries and joins", asyn
   assert.throws(() => reads("SELECT v FROM db.x.cpu"), /retention policy not found: x/);
 });
 
-test("createSourcePredicate notices new measurements and dropped databases", async () => {
+test("createReadsMeasurementPredicate notices new measurements and dropped databases", async () => {
   const { shard, models, a } = await openSeriesFixture();
   const { catalog } = models;
-  const reads = createSourcePredicate(select("SELECT v FROM /./"), place, catalog);
+  const reads = createReadsMeasurementPredicate(select("SELECT v FROM /./"), place, catalog);
   const made = await shard.execute((tx) => {
     return catalog.ensureMeasurement(tx, catalog.requireDatabase("db"), "mem");
   });

@@ -13,13 +13,13 @@ import { dataCompleteFrom } from "../../../models/series/catalog/retention-polic
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
 /** Returns true if a statement reads this measurement in this retention policy. */
-export type SourcePredicate = (policyId: number, measurementId: number) => boolean;
+export type ReadsMeasurementPredicate = (policyId: number, measurementId: number) => boolean;
 
 /**
  * The database and retention policy for sources that name none. The policy "" means the default
  * policy.
  */
-export interface StatementDefaults {
+export interface DefaultDatabaseAndPolicy {
   readonly database: string;
   readonly policy: string;
 }
@@ -34,13 +34,13 @@ interface ResolvedSource {
  * follows changes of the catalog. Throws NOT_FOUND if a database or policy does not exist now; if
  * one is dropped later, it just stops matching.
  */
-export function createSourcePredicate(
+export function createReadsMeasurementPredicate(
   statement: SelectStatement,
-  place: StatementDefaults,
+  defaults: DefaultDatabaseAndPolicy,
   catalog: Catalog,
-): SourcePredicate {
-  const sources = measurementsIn(statement.sources);
-  let places = sources.map((source) => resolveSource(source, place, catalog));
+): ReadsMeasurementPredicate {
+  const sources = measurementsInSources(statement.sources);
+  let resolvedSources = sources.map((source) => resolveSource(source, defaults, catalog));
   let { generation } = catalog;
   /**
    * A cache of the policies in which each measurement is read. A measurement's name never changes.
@@ -50,12 +50,12 @@ export function createSourcePredicate(
     if (catalog.generation !== generation) {
       ({ generation } = catalog);
       known.clear();
-      places = resolveExistingSources(sources, place, catalog);
+      resolvedSources = resolveExistingSources(sources, defaults, catalog);
     }
     let policies = known.get(measurementId);
     if (policies === undefined) {
       const name = catalog.measurementById(measurementId)?.name;
-      const named = places.filter((each) => name !== undefined && each.isNamed(name));
+      const named = resolvedSources.filter((each) => name !== undefined && each.isNamed(name));
       known.set(measurementId, (policies = new Set(named.map((each) => each.policyId))));
     }
     return policies.has(policyId);
@@ -67,11 +67,11 @@ export function createSourcePredicate(
  */
 export function sourcePolicyIds(
   statement: SelectStatement,
-  place: StatementDefaults,
+  defaults: DefaultDatabaseAndPolicy,
   catalog: Catalog,
 ): number[] {
-  return measurementsIn(statement.sources).map((source) => {
-    return resolveSource(source, place, catalog).policyId;
+  return measurementsInSources(statement.sources).map((source) => {
+    return resolveSource(source, defaults, catalog).policyId;
   });
 }
 
@@ -81,13 +81,13 @@ export function sourcePolicyIds(
  */
 export function sourcesRetentionCutoff(
   { sources }: SelectStatement,
-  place: StatementDefaults,
+  defaults: DefaultDatabaseAndPolicy,
   { catalog, now }: { readonly catalog: Catalog; readonly now: bigint },
 ): bigint {
   let kept = TIME_MIN;
-  for (const { database, policy } of measurementsIn(sources)) {
-    const found = catalog.database(database === "" ? place.database : database);
-    const name = database === "" && policy === "" ? place.policy : policy;
+  for (const { database, policy } of measurementsInSources(sources)) {
+    const found = catalog.database(database === "" ? defaults.database : database);
+    const name = database === "" && policy === "" ? defaults.policy : policy;
     const rules = found && catalog.policy(found, name);
     const first = rules === undefined ? TIME_MIN : dataCompleteFrom(rules, now);
     if (first > kept) kept = first;
@@ -96,28 +96,28 @@ export function sourcesRetentionCutoff(
 }
 
 /** Returns all measurements in the sources, including the sources of subqueries. */
-export function measurementsIn(sources: readonly Source[]): Measurement[] {
+export function measurementsInSources(sources: readonly Source[]): Measurement[] {
   return sources.flatMap((source) => {
     switch (source.kind) {
       case "measurement":
         return [source];
       case "subquery":
-        return measurementsIn(source.statement.sources);
+        return measurementsInSources(source.statement.sources);
       default:
-        return measurementsIn(source.sources);
+        return measurementsInSources(source.sources);
     }
   });
 }
 
 function resolveSource(
   source: Measurement,
-  place: StatementDefaults,
+  defaults: DefaultDatabaseAndPolicy,
   catalog: Catalog,
 ): ResolvedSource {
-  const databaseName = source.database === "" ? place.database : source.database;
+  const databaseName = source.database === "" ? defaults.database : source.database;
   if (databaseName === "") throw new QueryError("database name required");
   const inherits = source.policy === "" && source.database === "";
-  const policyName = inherits ? place.policy : source.policy;
+  const policyName = inherits ? defaults.policy : source.policy;
   const database = catalog.database(databaseName);
   if (database === undefined) throw databaseNotFound(databaseName);
   const policy = catalog.requirePolicy(database, policyName);
@@ -129,10 +129,10 @@ function resolveSource(
 
 function resolveExistingSources(
   sources: readonly Measurement[],
-  place: StatementDefaults,
+  defaults: DefaultDatabaseAndPolicy,
   catalog: Catalog,
 ): ResolvedSource[] {
   return sources.flatMap(
-    (source) => tryOrUndefined(() => resolveSource(source, place, catalog)) ?? [],
+    (source) => tryOrUndefined(() => resolveSource(source, defaults, catalog)) ?? [],
   );
 }

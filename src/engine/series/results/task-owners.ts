@@ -12,7 +12,7 @@ import type { SeriesModels } from "../state/series-models.ts";
 
 export type SeriesTaskKind = "continuous query" | "subscription" | "binding";
 
-export interface SeriesTaskRequirements {
+export interface SeriesTaskRequiredAccess {
   readonly privileges: readonly RequiredPrivilege[];
   /** The topic that a binding consumes. */
   readonly topic?: string;
@@ -23,7 +23,7 @@ export interface SeriesTaskPermissions {
    * Returns why a task may not run as this user, or undefined if it may. The user's name is a
    * binary string.
    */
-  refusal(user: string, needs: SeriesTaskRequirements): string | undefined;
+  refusal(user: string, needs: SeriesTaskRequiredAccess): string | undefined;
   /** Reports every change that may affect refusal(). Returns the function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }
@@ -44,12 +44,12 @@ export interface SeriesTaskOwnerStatus {
 
 type Models = Pick<SeriesModels, "catalog" | "continuousQueries" | "subscriptions" | "bindings">;
 
-export class SeriesTaskOwners {
+export class SeriesTaskOwnerChecker {
   readonly #models: Models;
   readonly #permissions: Pick<SeriesTaskPermissions, "refusal">;
   readonly #warn: (message: string) => void;
   /** The required permissions, cached by statement text until a definition changes. */
-  readonly #needs = new Map<string, SeriesTaskRequirements>();
+  readonly #needs = new Map<string, SeriesTaskRequiredAccess>();
   /** The tasks that were already logged as stopped. */
   #loggedAsStopped: ReadonlySet<string> = new Set();
 
@@ -64,16 +64,16 @@ export class SeriesTaskOwners {
   }
 
   /** Returns why a task may not run, or undefined if it may run or no longer exists. */
-  refusal(kind: SeriesTaskKind, place: SeriesTaskId): string | undefined {
-    const user = this.#userOf(kind, place);
+  refusal(kind: SeriesTaskKind, taskId: SeriesTaskId): string | undefined {
+    const user = this.#userOf(kind, taskId);
     return user === undefined
       ? undefined
-      : this.#permissions.refusal(user, this.#needsOf(kind, place));
+      : this.#permissions.refusal(user, this.#needsOf(kind, taskId));
   }
 
-  state(kind: SeriesTaskKind, place: SeriesTaskId): SeriesTaskOwnerStatus {
-    const user = this.#userOf(kind, place);
-    const refusal = this.refusal(kind, place);
+  state(kind: SeriesTaskKind, taskId: SeriesTaskId): SeriesTaskOwnerStatus {
+    const user = this.#userOf(kind, taskId);
+    const refusal = this.refusal(kind, taskId);
     return {
       user: user === undefined ? undefined : fromBinaryString(user),
       status: refusal === undefined ? "running" : `stopped: ${refusal}`,
@@ -89,10 +89,10 @@ export class SeriesTaskOwners {
     const stopped = new Map<string, string>();
     const running = new Set<string>();
     for (const [kind, places] of this.#all()) {
-      for (const place of places) {
-        if (this.#userOf(kind, place) === undefined) continue;
-        const title = `${kind} "${place.name}" of database "${this.#databaseName(place)}"`;
-        const refusal = this.refusal(kind, place);
+      for (const taskId of places) {
+        if (this.#userOf(kind, taskId) === undefined) continue;
+        const title = `${kind} "${taskId.name}" of database "${this.#databaseName(taskId)}"`;
+        const refusal = this.refusal(kind, taskId);
         if (refusal === undefined) running.add(title);
         else stopped.set(title, refusal);
       }
@@ -127,13 +127,13 @@ export class SeriesTaskOwners {
     }
   }
 
-  #needsOf(kind: SeriesTaskKind, place: SeriesTaskId): SeriesTaskRequirements {
+  #needsOf(kind: SeriesTaskKind, taskId: SeriesTaskId): SeriesTaskRequiredAccess {
     const { continuousQueries, bindings } = this.#models;
     if (kind === "subscription") {
-      return { privileges: [{ privilege: "READ", database: this.#databaseName(place) }] };
+      return { privileges: [{ privilege: "READ", database: this.#databaseName(taskId) }] };
     }
     const definitions = kind === "binding" ? bindings : continuousQueries;
-    const text = definitions.get(place.databaseId, place.name)?.text ?? "";
+    const text = definitions.get(taskId.databaseId, taskId.name)?.text ?? "";
     return getOrCreate(this.#needs, text, () => needsOfText(text));
   }
 
@@ -142,7 +142,7 @@ export class SeriesTaskOwners {
   }
 }
 
-function needsOfText(text: string): SeriesTaskRequirements {
+function needsOfText(text: string): SeriesTaskRequiredAccess {
   const [statement] = parseQuery(text);
   if (statement?.kind === "create binding") {
     const { database, topic } = statement;

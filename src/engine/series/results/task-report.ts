@@ -19,13 +19,13 @@ export interface SeriesTaskReport {
 export type SeriesTaskStatus = Omit<SeriesTaskReport, "kind" | "database" | "name">;
 
 /** Names a continuous query, subscription or binding with its database: `"q" on db`. */
-export type FormatDefinitionName = (each: {
+export type SeriesTaskNameFormatter = (each: {
   readonly databaseId: number;
   readonly name: string;
 }) => string;
 
 /** The lag at which a warning is logged. */
-export const LAG_WARNING_MS = 60_000;
+export const TASK_LAG_WARNING_MS = 60_000;
 /**
  * The lag below which a task has caught up. It is above zero because timers fire late and points
  * keep arriving.
@@ -33,7 +33,7 @@ export const LAG_WARNING_MS = 60_000;
 const LAG_CAUGHT_UP_MS = 5000;
 
 /** Logs once when a task falls behind, and once when it has caught up. */
-export class LagWarnings {
+export class TaskLagLogger {
   readonly #title: string;
   readonly #warn: (message: string) => void;
   #isBehind = false;
@@ -45,7 +45,7 @@ export class LagWarnings {
   }
 
   check(lagMs: number): void {
-    const isBehind = lagMs >= (this.#isBehind ? LAG_CAUGHT_UP_MS : LAG_WARNING_MS);
+    const isBehind = lagMs >= (this.#isBehind ? LAG_CAUGHT_UP_MS : TASK_LAG_WARNING_MS);
     if (isBehind === this.#isBehind) return;
     this.#isBehind = isBehind;
     const seconds = Math.round(lagMs / 1000);

@@ -68,7 +68,7 @@ export interface LineWriteRequest {
  * Passes a body to another process for parsing, or falls back to `writeHere`. See
  * points/direct-writes.ts.
  */
-export type OffloadLineWrite = (
+export type LineWriteOffloader = (
   source: LineSource,
   writeHere: () => Promise<void>,
 ) => Promise<void>;
@@ -80,7 +80,7 @@ export type LineWriteWatcher = (
 
 export class SeriesWriteService {
   /** Offloads bodies to other processes. It is set only if there are several shards. */
-  offload: OffloadLineWrite | undefined;
+  offload: LineWriteOffloader | undefined;
   readonly writer: LineWriter;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -149,7 +149,7 @@ export class SeriesWriteService {
     const source = this.#source(request);
     this.#watcher?.(source.bytes, { databaseId: source.database.id, policy: source.policy.name });
     if (request.isAllOrNothing === true) return this.#writeAll(source);
-    const writeHere = (): Promise<void> => this.#writeHere(source, request.isStrict === true);
+    const writeHere = (): Promise<void> => this.#writeLocally(source, request.isStrict === true);
     const elsewhere = request.isUnordered === true ? this.offload : undefined;
     await (elsewhere === undefined ? writeHere() : elsewhere(source, writeHere));
     return source.report;
@@ -169,7 +169,7 @@ export class SeriesWriteService {
         throw new CronosError("TOO_LARGE", `Body has too many lines with new fields: ${expected}`);
       }
       await (this.#shard.backpressure() ?? this.#models.points.room());
-      const next = this.#trySlice(source, at);
+      const next = this.#validateSlice(source, at);
       if (next === "stored") return this.#shard.tipDurable().then(() => report);
       at = next;
       await new Promise<void>((resolve) => this.#clock.soon(resolve));
@@ -177,7 +177,7 @@ export class SeriesWriteService {
     report.stored = 0;
     if (report.message !== undefined) return report;
     const checked = { ...source, report: new WriteReport() };
-    await this.#writeHere(checked, false);
+    await this.#writeLocally(checked, false);
     return checked.report;
   }
 
@@ -185,7 +185,7 @@ export class SeriesWriteService {
    * Validates one slice and returns the start of the next. If the slice is the whole body and is
    * valid, stores it and returns "stored".
    */
-  #trySlice(source: LineSource, from: number): number | "stored" {
+  #validateSlice(source: LineSource, from: number): number | "stored" {
     const { catalog, storage, points } = this.#models;
     const batch = this.#batch;
     const isOver = (): boolean => false;
@@ -193,7 +193,7 @@ export class SeriesWriteService {
     let next = from;
     try {
       return this.#shard.run((tx) => {
-        this.#checkStillThere(source);
+        this.#checkStillExists(source);
         catalog.initializeShardGroups(tx, () => storage.windows());
         const earlier = { tx, batch, source: { ...source, bytes, report: new WriteReport() } };
         this.writer.readSlice(earlier, 0, { lines: Infinity, bytes: Infinity, isOver });
@@ -209,26 +209,26 @@ export class SeriesWriteService {
     }
   }
 
-  async #writeHere(source: LineSource, isStrict: boolean): Promise<void> {
+  async #writeLocally(source: LineSource, isStrict: boolean): Promise<void> {
     const { length } = source.bytes;
     const durable: Promise<void>[] = [];
     for (let at = 0; at < length;) {
       for (let waits = 0; waits < WAITS_MAX; waits++) {
-        const room = this.#shard.backpressure() ?? this.#models.points.room();
+        const backpressure = this.#shard.backpressure() ?? this.#models.points.room();
         // Check again after every wait, because free capacity is guaranteed only within the current
         // tick.
-        if (room === undefined) break;
-        await room;
+        if (backpressure === undefined) break;
+        await backpressure;
       }
       const started = this.#clock.monotonic();
       const isOver = (): boolean => this.#clock.monotonic() - started > SLICE_MS;
       try {
         at = this.#shard.run((tx) => {
-          this.#checkStillThere(source);
+          this.#checkStillExists(source);
           return this.#writeSlice(tx, { source, batch: this.#batch, isOver, isStrict }, at);
         });
       } catch (error) {
-        if (isStrict) this.#keepGroups(source);
+        if (isStrict) this.#recreateShardGroups(source);
         throw at > 0 ? partlyAppliedError(error) : error;
       }
       durable.push(this.#shard.tipDurable());
@@ -255,7 +255,7 @@ export class SeriesWriteService {
   prepare(request: LineWriteRequest): (tx: Transaction) => WriteReport {
     const target = this.#source(request);
     return (tx) => {
-      this.#checkStillThere(target);
+      this.#checkStillExists(target);
       return this.writeIn(tx, request);
     };
   }
@@ -278,7 +278,7 @@ export class SeriesWriteService {
   }
 
   /** Recreates the shard groups that were rolled back because of a field type conflict. */
-  #keepGroups({ policy, report: { torn } }: LineSource): void {
+  #recreateShardGroups({ policy, report: { torn } }: LineSource): void {
     if (torn === undefined) return;
     const { catalog, storage } = this.#models;
     this.#shard.run((tx) => {
@@ -317,7 +317,7 @@ export class SeriesWriteService {
    * Throws if the database or policy no longer exists, because it can be dropped between two slices
    * of a write.
    */
-  #checkStillThere({ database, policy }: LineSource): void {
+  #checkStillExists({ database, policy }: LineSource): void {
     const now = this.#models.catalog.database(database.name);
     const isThere = now?.id === database.id && now.policies.some(({ id }) => id === policy.id);
     if (!isThere) throw databaseNotFound(database.name);

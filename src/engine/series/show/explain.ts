@@ -19,19 +19,19 @@ import type { SelectContext } from "../../../influxql/result.ts";
 import type { MeasurementInfo } from "../../../influxql/select-data.ts";
 import type { CompiledSelect } from "../../../influxql/select/compile/compile.ts";
 import { compileSelect } from "../../../influxql/select/compile/compile.ts";
-import { Pacer } from "../../../influxql/select/plan/pacer.ts";
+import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { planSelect } from "../../../influxql/select/plan/plan.ts";
 import { prepareSelect } from "../../../influxql/select/run/prepare-select.ts";
-import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
+import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { childExpressions } from "../../../influxql/walk.ts";
 import { HOUR_NS_BIG, TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { callOwningShards } from "../points/point-views.ts";
-import type { ShardPointViews } from "../points/point-views.ts";
+import type { ShardPointSnapshots } from "../points/point-views.ts";
 
 export interface ExplainContext {
   readonly select: SelectContext;
-  readonly views: ShardPointViews;
+  readonly views: ShardPointSnapshots;
   /** Returns the length of a policy's storage windows in hours. */
   readonly windowHours: (policyId: number) => number;
 }
@@ -44,7 +44,7 @@ export async function explainSelect(
   context: ExplainContext,
 ): Promise<string[]> {
   const compiled = compileSelect(select, context.select.now);
-  const pacer = new Pacer(context.select);
+  const pacer = new EventLoopPacer(context.select);
   const settings = { context: context.select, pacer, countPoints: () => {} };
   const { plan } = prepareSelect(compiled, settings, []);
   const isKnown = plan.types.slice(1).some((type) => type !== "unknown");
@@ -171,7 +171,7 @@ async function addCost(
     return field === undefined ? [] : (field.forms ?? [field]).map(({ id }) => id);
   });
   const isField = (name: string): boolean => info.fields.some((field) => field.name === name);
-  const ids = findSeries(compiled.condition, { data: select.data, info, isField });
+  const ids = findCandidateSeries(compiled.condition, { data: select.data, info, isField });
   const read = { policyId, measurementId, fieldIds, startHours: touched, from, to };
   const costs = await callOwningShards(views, ids, (shard, seriesIds) => {
     return views.ask(shard, "cost", { ...read, seriesIds });

@@ -5,17 +5,17 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, StatementOf } from "../../../influxql/ast.ts";
-import { expandDimensions } from "../../../influxql/select/plan/expand.ts";
+import { expandGroupByTags } from "../../../influxql/select/plan/expand.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Tag } from "../../../models/series/index/series-tags.ts";
-import { resultTable } from "../results/query-result.ts";
-import { seriesInRange } from "../state/series-in-range.ts";
+import { createResultTable } from "../results/query-result.ts";
+import { findSeriesInTimeRange } from "../state/series-in-range.ts";
 import type { ShowContext } from "../state/statement-context.ts";
-import { compareNames } from "../state/statement-context.ts";
+import { compareNamesByUtf8 } from "../state/statement-context.ts";
 import { selectedMeasurements, tagKeyPredicate } from "./show-schema.ts";
-import type { ShowResultSteps } from "./show-schema.ts";
-import { ITEMS_PER_STEP } from "../state/steps.ts";
+import type { LazyShowResult } from "./show-schema.ts";
+import { ITEMS_BETWEEN_PAUSES } from "../state/steps.ts";
 
 type Statement = StatementOf<"show cardinality">;
 
@@ -30,15 +30,15 @@ export function* showGroupedCardinality(
   statement: Statement,
   dimensions: readonly string[],
   state: ShowContext,
-): ShowResultSteps {
+): LazyShowResult {
   const { of, condition } = statement;
   const namesOf = counted(statement);
   const strict = { ...state, needsTag: of === "tag values" };
   let groups = new Map<string, Group>();
   for (const measurement of selectedMeasurements(statement, state)) {
-    const ids = yield* seriesInRange(measurement, condition, strict);
+    const ids = yield* findSeriesInTimeRange(measurement, condition, strict);
     for (let i = 0; i < ids.length; i++) {
-      if (i % ITEMS_PER_STEP === 0) yield undefined;
+      if (i % ITEMS_BETWEEN_PAUSES === 0) yield undefined;
       const id = ids[i] as number;
       const tags = state.models.index.tagsOf(state.view, measurement.id, id) ?? [];
       const group = groupOf(groups, dimensions, tags);
@@ -64,7 +64,7 @@ export function cardinalityGroupByTags(statement: Statement, state: ShowContext)
   for (const { id } of selectedMeasurements(statement, state)) {
     for (const key of state.models.index.tagKeys(state.view, id)) tags.add(key);
   }
-  return expandDimensions(statement.dimensions, { fields: new Map(), tags });
+  return expandGroupByTags(statement.dimensions, { fields: new Map(), tags });
 }
 
 type NamesOf = (measurement: Measurement, tags: readonly Tag[]) => readonly string[];
@@ -103,9 +103,11 @@ function groupOf(
 }
 
 /** Yields a table for each group with a nonzero count, ordered by tags. */
-function* tablesOf(groups: ReadonlyMap<string, Group>, name: string): ShowResultSteps {
-  for (const [, { tags, seen, count }] of [...groups].toSorted(([a], [b]) => compareNames(a, b))) {
+function* tablesOf(groups: ReadonlyMap<string, Group>, name: string): LazyShowResult {
+  for (const [, { tags, seen, count }] of [...groups].toSorted(([a], [b]) =>
+    compareNamesByUtf8(a, b),
+  )) {
     const total = count + seen.size;
-    if (total > 0) yield { ...resultTable(["count"], [[total]], name), tags };
+    if (total > 0) yield { ...createResultTable(["count"], [[total]], name), tags };
   }
 }

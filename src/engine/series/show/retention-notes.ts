@@ -13,7 +13,7 @@ import type { SeriesStatementContext } from "../state/statement-context.ts";
  * Returns a warning for each shortened policy that is still in its grace period. Only ALTER
  * RETENTION POLICY and SHOW RETENTION POLICIES get warnings.
  */
-export function retentionWarnings(
+export function shortenedRetentionWarnings(
   statement: Statement,
   state: SeriesStatementContext,
 ): StatementMessage[] {

@@ -5,14 +5,14 @@ import { printTime } from "../../../influxql/print-expression.ts";
 import { formatGoDuration } from "../results/go-duration.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { StatsModule } from "./show-server.ts";
+import type { ModuleStatistics } from "./show-server.ts";
 
 /** Returns the statistics of each module, ordered by module name. */
 export function seriesStatistics(
   { catalog, index, storage, subscriptions }: SeriesModels,
   registry: QueryRegistry,
-): readonly StatsModule[] {
-  const databases = catalog.databases.map((database): StatsModule => {
+): readonly ModuleStatistics[] {
+  const databases = catalog.databases.map((database): ModuleStatistics => {
     const measurements = [...catalog.measurements(database)];
     const series = measurements.reduce((sum, { id }) => sum + index.seriesCount(id), 0);
     const values = new Map([
@@ -22,21 +22,24 @@ export function seriesStatistics(
     return { name: "database", tags: [["database", database.name]], values };
   });
   const { bytes, points } = storage.headStats;
-  const figures = (name: string, values: Readonly<Record<string, number>>): StatsModule => {
+  const statsModule = (
+    name: string,
+    values: Readonly<Record<string, number>>,
+  ): ModuleStatistics => {
     return { name, tags: [], values: new Map(Object.entries(values)) };
   };
   return [
     ...databases,
-    figures("queryExecutor", {
+    statsModule("queryExecutor", {
       queriesActive: registry.list().length,
       queriesExecuted: registry.started,
     }),
-    figures("storage", { headBytes: bytes, headPoints: points }),
-    figures("subscriber", { subscriptions: subscriptions.list().length }),
+    statsModule("storage", { headBytes: bytes, headPoints: points }),
+    statsModule("subscriber", { subscriptions: subscriptions.list().length }),
   ];
 }
 
-export function serverDiagnostics(clock: Clock): readonly StatsModule[] {
+export function serverDiagnostics(clock: Clock): readonly ModuleStatistics[] {
   const uptime = formatGoDuration(BigInt(Math.floor(clock.monotonic() * 1000)) * 1000n);
   const values = new Map([
     ["currentTime", printTime(BigInt(clock.now()) * 1_000_000n)],

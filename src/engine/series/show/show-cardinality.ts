@@ -7,8 +7,8 @@ import type { Measurement } from "../../../models/series/catalog/measurement.ts"
 import { cardinalityGroupByTags, showGroupedCardinality } from "./grouped-cardinality.ts";
 import { withFieldComparisonsFalse } from "../state/match-series.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { resultTable } from "../results/query-result.ts";
-import { seriesInRange } from "../state/series-in-range.ts";
+import { createResultTable } from "../results/query-result.ts";
+import { findSeriesInTimeRange } from "../state/series-in-range.ts";
 import { resolveStatementDatabase } from "../state/statement-context.ts";
 import type { ShowContext } from "../state/statement-context.ts";
 import {
@@ -19,15 +19,15 @@ import {
   filterTagKeys,
   matchingTagPairs,
 } from "./show-schema.ts";
-import type { ShowResultSteps } from "./show-schema.ts";
+import type { LazyShowResult } from "./show-schema.ts";
 import type { PausableSteps } from "../state/steps.ts";
 
 type Statement = StatementOf<"show cardinality">;
 
-export function* showCardinality(asked: Statement, state: ShowContext): ShowResultSteps {
+export function* showCardinality(requested: Statement, state: ShowContext): LazyShowResult {
   const condition =
-    asked.condition === undefined ? undefined : withFieldComparisonsFalse(asked.condition);
-  const statement = { ...asked, condition };
+    requested.condition === undefined ? undefined : withFieldComparisonsFalse(requested.condition);
+  const statement = { ...requested, condition };
   const { of, isExact, sources, dimensions, limit, offset } = statement;
   const asksAll = sources.length === 0 && condition === undefined && dimensions.length === 0;
   const isPlain = asksAll && limit === 0 && offset === 0;
@@ -47,13 +47,13 @@ export function* showCardinality(asked: Statement, state: ShowContext): ShowResu
       yield undefined;
       if (yield* hasMatchingSeries(each, condition, state)) count++;
     }
-    if (count > 0) yield resultTable(["count"], [[count]]);
+    if (count > 0) yield createResultTable(["count"], [[count]]);
     return;
   }
   for (const measurement of selectedMeasurements(statement, state)) {
     yield undefined;
     const count = yield* countOf(measurement, statement, state);
-    if (count > 0) yield resultTable(["count"], [[count]], measurement.name);
+    if (count > 0) yield createResultTable(["count"], [[count]], measurement.name);
   }
 }
 
@@ -61,11 +61,12 @@ function estimate({ of, database: on }: Statement, state: ShowContext): ResultSe
   const { catalog, index } = state.models;
   const columns = ["cardinality estimation"];
   const name = on === "" ? state.database : on;
-  if (name !== "" && catalog.database(name) === undefined) return [resultTable(columns, [[0]])];
+  if (name !== "" && catalog.database(name) === undefined)
+    return [createResultTable(columns, [[0]])];
   const measurements = [...catalog.measurements(resolveStatementDatabase(state, on))];
-  if (of === "measurement") return [resultTable(columns, [[measurements.length]])];
+  if (of === "measurement") return [createResultTable(columns, [[measurements.length]])];
   const count = measurements.reduce((sum, { id }) => sum + index.seriesCount(id), 0);
-  return [resultTable(columns, [[count]])];
+  return [createResultTable(columns, [[count]])];
 }
 
 function* countOf(
@@ -78,7 +79,7 @@ function* countOf(
     case "series":
       return condition === undefined
         ? state.models.index.seriesCount(measurement.id)
-        : (yield* seriesInRange(measurement, condition, state)).length;
+        : (yield* findSeriesInTimeRange(measurement, condition, state)).length;
     case "tag key":
       return (yield* tagKeysOfMatchingSeries(measurement, condition, state)).length;
     case "tag values": {

@@ -13,15 +13,15 @@ import {
 } from "../../../models/series/catalog/shard-groups.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { resultTable } from "../results/query-result.ts";
+import { createResultTable } from "../results/query-result.ts";
 import {
-  compareNames,
+  compareNamesByUtf8,
   resolveStatementDatabase,
   applyLimitAndOffset,
   matchingMeasurements,
 } from "../state/statement-context.ts";
 import type { ShowContext } from "../state/statement-context.ts";
-import type { ShowResultSteps } from "./show-schema.ts";
+import type { LazyShowResult } from "./show-schema.ts";
 
 const columns = ["fieldKey", "fieldType", "retentionPolicy", "startTime", "endTime"];
 /** The range of all valid timestamps, in seconds. */
@@ -36,7 +36,7 @@ interface Span {
 export function* showFieldTypes(
   statement: StatementOf<"show field keys">,
   state: ShowContext,
-): ShowResultSteps {
+): LazyShowResult {
   const database = resolveStatementDatabase(state, statement.database);
   for (const measurement of matchingMeasurements(state, database, statement.sources)) {
     const rows: (string | null)[][] = measurement.newestFields
@@ -48,9 +48,9 @@ export function* showFieldTypes(
       }
       yield undefined;
     }
-    rows.sort((a, b) => compareNames(a[0] ?? "", b[0] ?? ""));
+    rows.sort((a, b) => compareNamesByUtf8(a[0] ?? "", b[0] ?? ""));
     const shown = applyLimitAndOffset(rows, statement);
-    if (shown.length > 0) yield resultTable(columns, shown, measurement.name);
+    if (shown.length > 0) yield createResultTable(columns, shown, measurement.name);
   }
 }
 

@@ -14,30 +14,34 @@ import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { intersectIds } from "../../../models/series/index/series-ids.ts";
 import { SeriesKeyWriter, fromBinaryString } from "../../../models/series/index/series-tags.ts";
 import { matchMeasurement } from "../state/match-measurement.ts";
-import { withoutFieldEqualities, mentionsTime, regexTester } from "../state/match-series.ts";
-import { SmallestStrings } from "../results/smallest-strings.ts";
+import {
+  withoutFieldEqualities,
+  mentionsTime,
+  createRegexPredicate,
+} from "../state/match-series.ts";
+import { SmallestStringsCollector } from "../results/smallest-strings.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { resultTable } from "../results/query-result.ts";
+import { createResultTable } from "../results/query-result.ts";
 import { fieldTypesInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import {
-  compareNames,
+  compareNamesByUtf8,
   resolveStatementDatabase,
   applyLimitAndOffset,
   matchingMeasurements,
 } from "../state/statement-context.ts";
 import type { ShowContext } from "../state/statement-context.ts";
-import { seriesInRange } from "../state/series-in-range.ts";
+import { findSeriesInTimeRange } from "../state/series-in-range.ts";
 import type { PausableSteps } from "../state/steps.ts";
-import { ITEMS_PER_STEP } from "../state/steps.ts";
+import { ITEMS_BETWEEN_PAUSES } from "../state/steps.ts";
 
 /**
  * The lazily computed result of a SHOW statement. An undefined item lets the query yield to the
  * event loop.
  */
-export type ShowResultSteps = Iterable<ResultSeries | undefined>;
+export type LazyShowResult = Iterable<ResultSeries | undefined>;
 
 /** The number of rows in one chunk of a table. */
-const PIECE_ROWS = 1000;
+const CHUNK_ROWS = 1000;
 
 /** Batches of rows. The query may yield to the event loop after each batch, even an empty one. */
 type RowGroups<T = readonly string[]> = Iterable<readonly T[]>;
@@ -45,28 +49,28 @@ type RowGroups<T = readonly string[]> = Iterable<readonly T[]>;
 /**
  * Applies LIMIT and OFFSET, and yields the rows in chunks. Rows beyond the limit are not computed.
  */
-function* pieces(
+function* limitedRowChunks(
   columns: readonly string[],
   groups: RowGroups,
   { limit, offset, name = "" }: Cut,
-): ShowResultSteps {
+): LazyShowResult {
   const end = limit > 0 ? offset + limit : Number.POSITIVE_INFINITY;
   let piece: (readonly string[])[] = [];
-  let place = 0;
+  let position = 0;
   for (const group of groups) {
-    const last = Math.min(group.length, end - place);
-    for (let i = Math.max(0, offset - place); i < last; i++) {
-      if (piece.length === PIECE_ROWS) {
-        yield { ...resultTable(columns, piece, name), isPartial: true };
+    const last = Math.min(group.length, end - position);
+    for (let i = Math.max(0, offset - position); i < last; i++) {
+      if (piece.length === CHUNK_ROWS) {
+        yield { ...createResultTable(columns, piece, name), isPartial: true };
         piece = [];
       }
       piece.push(group[i] as readonly string[]);
     }
-    place += group.length;
-    if (place >= end) break;
+    position += group.length;
+    if (position >= end) break;
     yield undefined;
   }
-  if (piece.length > 0) yield resultTable(columns, piece, name);
+  if (piece.length > 0) yield createResultTable(columns, piece, name);
 }
 
 interface Cut {
@@ -78,7 +82,7 @@ interface Cut {
 export function* showMeasurements(
   statement: StatementOf<"show measurements">,
   state: ShowContext,
-): ShowResultSteps {
+): LazyShowResult {
   const { condition, filter } = statement;
   const name = statement.database === "" ? state.database : statement.database;
   // InfluxDB 1.x returns an empty result for an unknown database.
@@ -87,13 +91,13 @@ export function* showMeasurements(
   rejectTimeCondition(condition, "SHOW MEASUREMENTS");
   const named = matchingMeasurements(state, database, filter === undefined ? [] : [filter]);
   const rows = measurementRows(named, condition, state);
-  const columns = ["name", ...(named.some(isDescribed) ? aboutColumns : [])];
+  const columns = ["name", ...(named.some(isDescribed) ? descriptionColumns : [])];
   const { limit, offset } = statement;
-  yield* pieces(columns, rows, { limit, offset, name: "measurements" });
+  yield* limitedRowChunks(columns, rows, { limit, offset, name: "measurements" });
 }
 
 /** The extra columns of a table in which some row has a unit or a description. */
-const aboutColumns = ["unit", "description"];
+const descriptionColumns = ["unit", "description"];
 
 function isDescribed({ about }: Measurement): boolean {
   return (about.unit ?? about.description) !== undefined;
@@ -123,7 +127,7 @@ export function* hasMatchingSeries(
   state: ShowContext & { readonly needsTag?: boolean },
 ): PausableSteps<boolean> {
   if (condition === undefined) return true;
-  return (yield* seriesInRange(measurement, condition, state)).length > 0;
+  return (yield* findSeriesInTimeRange(measurement, condition, state)).length > 0;
 }
 
 /** Throws InfluxDB 1.x's error if the condition refers to time. */
@@ -135,9 +139,9 @@ export function rejectTimeCondition(condition: Expression | undefined, what: str
 export function* showSeries(
   statement: StatementOf<"show series">,
   state: ShowContext,
-): ShowResultSteps {
+): LazyShowResult {
   const { limit, offset } = statement;
-  const keys = new SmallestStrings(limit > 0 ? offset + limit : Number.POSITIVE_INFINITY);
+  const keys = new SmallestStringsCollector(limit > 0 ? offset + limit : Number.POSITIVE_INFINITY);
   const condition = withoutFieldEqualities(statement.condition);
   for (const measurement of selectedMeasurements(statement, state)) {
     const { index } = state.models;
@@ -146,22 +150,22 @@ export function* showSeries(
     if (condition === undefined) {
       for (const tags of index.tagsOfAll(state.view, measurement.id)) {
         keys.add(writer.write(tags));
-        if (++seen % ITEMS_PER_STEP === 0) yield;
+        if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
       }
       continue;
     }
-    const ids = yield* seriesInRange(measurement, condition, state);
+    const ids = yield* findSeriesInTimeRange(measurement, condition, state);
     for (const id of ids) {
       keys.add(writer.write(index.binaryTagsOf(state.view, measurement.id, id) ?? []));
-      if (++seen % ITEMS_PER_STEP === 0) yield;
+      if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
     }
   }
-  yield* pieces(["key"], seriesKeyRows(yield* keys.sorted()), statement);
+  yield* limitedRowChunks(["key"], seriesKeyRows(yield* keys.sorted()), statement);
 }
 
 function* seriesKeyRows(keys: readonly string[]): RowGroups {
-  for (let start = 0; start < keys.length; start += ITEMS_PER_STEP) {
-    yield keys.slice(start, start + ITEMS_PER_STEP).map((key) => [fromBinaryString(key)]);
+  for (let start = 0; start < keys.length; start += ITEMS_BETWEEN_PAUSES) {
+    yield keys.slice(start, start + ITEMS_BETWEEN_PAUSES).map((key) => [fromBinaryString(key)]);
   }
 }
 
@@ -180,7 +184,7 @@ export function selectedMeasurements(
 export function* showTagKeys(
   statement: StatementOf<"show tag keys">,
   state: ShowContext,
-): ShowResultSteps {
+): LazyShowResult {
   const { filter } = statement;
   const condition = withoutFieldEqualities(statement.condition);
   for (const measurement of selectedMeasurements(statement, state)) {
@@ -189,7 +193,7 @@ export function* showTagKeys(
       tagKeyPredicate(filter),
     );
     const rows = applyLimitAndOffset(keys, statement).map((key) => [key]);
-    if (rows.length > 0) yield resultTable(["tagKey"], rows, measurement.name);
+    if (rows.length > 0) yield createResultTable(["tagKey"], rows, measurement.name);
   }
 }
 
@@ -202,13 +206,13 @@ export function* tagKeysOfMatchingSeries(
   const { index } = state.models;
   const keys = index.tagKeys(state.view, measurement.id);
   if (condition === undefined) return keys;
-  const ids = yield* seriesInRange(measurement, condition, state);
+  const ids = yield* findSeriesInTimeRange(measurement, condition, state);
   if (ids.length === 0) return [];
   const found: string[] = [];
   for (const key of keys) {
     let seen = 0;
     for (const set of index.setsWithKey(state.view, measurement.id, key)) {
-      if (++seen % ITEMS_PER_STEP === 0) yield;
+      if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
       if (!overlap(set, ids)) continue;
       found.push(key);
       break;
@@ -223,19 +227,19 @@ export function tagKeyPredicate(filter: TagKeyFilter | undefined): (key: string)
   const { operator, key } = filter;
   if (key.kind === "list") return (name) => key.values.includes(name);
   const matches =
-    key.kind === "regex" ? regexTester(key.source) : (name: string) => name === key.value;
+    key.kind === "regex" ? createRegexPredicate(key.source) : (name: string) => name === key.value;
   return operator === "!=" || operator === "!~" ? (name) => !matches(name) : matches;
 }
 
 export function* showTagValues(
   statement: StatementOf<"show tag values">,
   state: ShowContext,
-): ShowResultSteps {
+): LazyShowResult {
   const { filter, limit, offset } = statement;
   const condition = withoutFieldEqualities(statement.condition);
   for (const measurement of selectedMeasurements(statement, state)) {
     const pairs = matchingTagPairs(measurement, { filter, condition }, state);
-    yield* pieces(["key", "value"], pairs, { limit, offset, name: measurement.name });
+    yield* limitedRowChunks(["key", "value"], pairs, { limit, offset, name: measurement.name });
   }
 }
 
@@ -261,7 +265,7 @@ export function* matchingTagPairs(
   yield [];
   let ids: SeriesIds | undefined;
   if (condition !== undefined) {
-    const steps = seriesInRange(measurement, condition, state);
+    const steps = findSeriesInTimeRange(measurement, condition, state);
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) yield [];
     ids = step.value;
@@ -273,7 +277,7 @@ export function* matchingTagPairs(
     for (let seen = 1; values.next(); seen++) {
       if (ids === undefined || overlap(values.ids, ids))
         pairs.push([key, fromBinaryString(values.value)]);
-      if (seen % ITEMS_PER_STEP !== 0) continue;
+      if (seen % ITEMS_BETWEEN_PAUSES !== 0) continue;
       yield pairs;
       pairs = [];
     }
@@ -295,16 +299,16 @@ export function showFieldKeys(
   const nameOf = ({ type }: Field): string => fieldTypeName(type);
   for (const measurement of selectedMeasurements(statement, state)) {
     const fields = fieldTypesInTimeRange(measurement, span).toSorted((a, b) => {
-      return compareNames(a.name, b.name) || compareNames(nameOf(a), nameOf(b));
+      return compareNamesByUtf8(a.name, b.name) || compareNamesByUtf8(nameOf(a), nameOf(b));
     });
     const shown = applyLimitAndOffset(fields, statement);
     if (shown.length === 0) continue;
     const hasDescriptions = shown.some(({ unit, description }) => unit ?? description);
-    const columns = ["fieldKey", "fieldType", ...(hasDescriptions ? aboutColumns : [])];
+    const columns = ["fieldKey", "fieldType", ...(hasDescriptions ? descriptionColumns : [])];
     const rows = shown.map(({ name, type, unit = "", description = "" }) => {
       return [name, fieldTypeName(type), ...(hasDescriptions ? [unit, description] : [])];
     });
-    tables.push(resultTable(columns, rows, measurement.name));
+    tables.push(createResultTable(columns, rows, measurement.name));
   }
   return tables;
 }

@@ -9,20 +9,20 @@ import { formatGoDuration, formatShortGoDuration } from "../results/go-duration.
 import type { QueryCaller } from "../results/query-caller.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
 import type { ResultCell, ResultSeries } from "../results/query-result.ts";
-import { resultTable } from "../results/query-result.ts";
+import { createResultTable } from "../results/query-result.ts";
 import { resolveStatementDatabase } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 import type { SeriesTaskReport } from "../results/task-report.ts";
-import type { SeriesTaskOwnerStatus, SeriesTaskOwners } from "../results/task-owners.ts";
+import type { SeriesTaskOwnerStatus, SeriesTaskOwnerChecker } from "../results/task-owners.ts";
 import { serverStatsDatabaseName } from "../state/server-database.ts";
 
 type Tables = readonly ResultSeries[];
 
-export function showDatabases({ models }: SeriesStatementContext, asker: QueryCaller): Tables {
+export function showDatabases({ models }: SeriesStatementContext, caller: QueryCaller): Tables {
   const all = models.catalog.databases.map(({ name }) => name);
-  const names = all.filter((name) => name !== serverStatsDatabaseName && asker.maySee(name));
+  const names = all.filter((name) => name !== serverStatsDatabaseName && caller.maySee(name));
   return [
-    resultTable(
+    createResultTable(
       ["name"],
       names.map((name) => [name]),
       "databases",
@@ -30,7 +30,7 @@ export function showDatabases({ models }: SeriesStatementContext, asker: QueryCa
   ];
 }
 
-export function showPolicies(
+export function showRetentionPolicies(
   statement: StatementOf<"show retention policies">,
   state: SeriesStatementContext,
 ): Tables {
@@ -40,7 +40,7 @@ export function showPolicies(
     const durations = [formatGoDuration(duration), formatGoDuration(shardDuration)];
     return [name, ...durations, replication, name === defaultPolicy];
   });
-  return [resultTable(columns, rows)];
+  return [createResultTable(columns, rows)];
 }
 
 /** The dependencies of the SHOW statements that list background tasks. */
@@ -50,7 +50,7 @@ export interface ShowTasksDependencies {
   readonly work?: SeriesTaskStatusSource | undefined;
 }
 
-export interface SeriesTaskStatusSource extends Pick<SeriesTaskOwners, "state"> {
+export interface SeriesTaskStatusSource extends Pick<SeriesTaskOwnerChecker, "state"> {
   readonly reports?: () => readonly SeriesTaskReport[];
 }
 
@@ -118,12 +118,13 @@ function tableWithUsers({
   readonly rows: readonly (readonly ResultCell[])[];
   readonly states: readonly (SeriesTaskOwnerStatus | undefined)[];
 }): ResultSeries {
-  if (states.every((state) => state?.user === undefined)) return resultTable(columns, rows, name);
+  if (states.every((state) => state?.user === undefined))
+    return createResultTable(columns, rows, name);
   const more = rows.map((row, at): ResultCell[] => {
     const { user = null, status = "running" } = states[at] ?? {};
     return [...row, user, status];
   });
-  return resultTable([...columns, "user", "status"], more, name);
+  return createResultTable([...columns, "user", "status"], more, name);
 }
 
 /** Lists the status of all continuous queries, subscriptions, bindings and streams. */
@@ -140,16 +141,16 @@ export function showStandingQueries(reports: readonly SeriesTaskReport[]): Table
       error ?? null,
     ];
   });
-  return [resultTable(columns, rows, "standing queries")];
+  return [createResultTable(columns, rows, "standing queries")];
 }
 
-export function showQueries(registry: QueryRegistry, asker: QueryCaller): Tables {
-  const rows = registry.visibleTo(asker).map((query): ResultCell[] => {
+export function showQueries(registry: QueryRegistry, caller: QueryCaller): Tables {
+  const rows = registry.visibleTo(caller).map((query): ResultCell[] => {
     const duration = formatShortGoDuration(BigInt(Math.floor(registry.age(query) * 1e6)));
     const status = query.signal.aborted ? "killed" : "running";
     return [query.id, query.text, query.database, duration, status];
   });
-  return [resultTable(["qid", "query", "database", "duration", "status"], rows)];
+  return [createResultTable(["qid", "query", "database", "duration", "status"], rows)];
 }
 
 /**
@@ -210,7 +211,7 @@ export function showShards(state: SeriesStatementContext, windows: readonly Wind
         ...timesOf(shard),
         "",
       ]);
-    return resultTable(columns, rows, name);
+    return createResultTable(columns, rows, name);
   });
 }
 
@@ -222,7 +223,9 @@ export function showShardGroups(
   const rows = windowsAsInfluxShards(state.models, windows).map((shard): ResultCell[] => {
     return [shard.id, shard.database, shard.policy, ...timesOf(shard)];
   });
-  return [resultTable(["id", "database", "retention_policy", ...times], rows, "shard groups")];
+  return [
+    createResultTable(["id", "database", "retention_policy", ...times], rows, "shard groups"),
+  ];
 }
 
 function timesOf({ start, end, expiry }: InfluxShard): string[] {
@@ -230,16 +233,16 @@ function timesOf({ start, end, expiry }: InfluxShard): string[] {
 }
 
 /** The statistics of one component of the server. */
-export interface StatsModule {
+export interface ModuleStatistics {
   readonly name: string;
   readonly tags: readonly (readonly [string, string])[];
   readonly values: ReadonlyMap<string, ResultCell>;
 }
 
-export function showStatsModules(modules: readonly StatsModule[], only: string): Tables {
+export function showModuleStatistics(modules: readonly ModuleStatistics[], only: string): Tables {
   return modules
     .filter(({ name }) => only === "" || only === name)
     .map(({ name, tags, values }) => {
-      return { ...resultTable([...values.keys()], [[...values.values()]], name), tags };
+      return { ...createResultTable([...values.keys()], [[...values.values()]], name), tags };
     });
 }

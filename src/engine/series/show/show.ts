@@ -12,36 +12,36 @@ import {
   showTagKeys,
   showTagValues,
 } from "./show-schema.ts";
-import type { ShowResultSteps } from "./show-schema.ts";
+import type { LazyShowResult } from "./show-schema.ts";
 import {
   showBindings,
   showContinuousQueries,
   showDatabases,
-  showStatsModules,
-  showPolicies,
+  showModuleStatistics,
+  showRetentionPolicies,
   showQueries,
   showShardGroups,
   showShards,
   showStandingQueries,
   showSubscriptions,
 } from "./show-server.ts";
-import type { ShowTasksDependencies, StatsModule } from "./show-server.ts";
+import type { ShowTasksDependencies, ModuleStatistics } from "./show-server.ts";
 
 export interface ShowDependencies extends ShowTasksDependencies {
   readonly state: ShowContext;
   readonly registry: QueryRegistry;
-  readonly stats: () => readonly StatsModule[];
-  readonly diagnostics: () => readonly StatsModule[];
+  readonly stats: () => readonly ModuleStatistics[];
+  readonly diagnostics: () => readonly ModuleStatistics[];
 }
 
 /** Returns the result of a SHOW statement. Throws for an unsupported statement. */
-export function executeShow(statement: Statement, parts: ShowDependencies): ShowResultSteps {
+export function executeShow(statement: Statement, parts: ShowDependencies): LazyShowResult {
   const { state, registry, asker } = parts;
   switch (statement.kind) {
     case "show databases":
       return showDatabases(state, asker);
     case "show retention policies":
-      return showPolicies(statement, state);
+      return showRetentionPolicies(statement, state);
     case "show measurements":
       return showMeasurements(statement, state);
     case "show series":
@@ -69,14 +69,14 @@ export function executeShow(statement: Statement, parts: ShowDependencies): Show
     case "show shard groups":
       return showWithWindows(showShardGroups, state);
     case "show stats":
-      return showStatsModules(parts.stats(), statement.module);
+      return showModuleStatistics(parts.stats(), statement.module);
     case "show diagnostics":
-      return showStatsModules(parts.diagnostics(), statement.module);
+      return showModuleStatistics(parts.diagnostics(), statement.module);
     default:
       throw seriesError("INVALID_ARGUMENT", `${statement.kind.toUpperCase()} is not supported`);
   }
 }
 
-function* showWithWindows(tablesOf: typeof showShards, state: ShowContext): ShowResultSteps {
+function* showWithWindows(tablesOf: typeof showShards, state: ShowContext): LazyShowResult {
   yield* tablesOf(state, yield* state.wait(state.models.points.windows()));
 }

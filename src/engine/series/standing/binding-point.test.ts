@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import { eventToLineProtocol } from "./binding-point.ts";
-import type { BindingSpec } from "./binding-point.ts";
+import type { EventToPointMapping } from "./binding-point.ts";
 
 const all = { measurement: "my m", tags: [], fields: [] };
 
@@ -12,7 +12,7 @@ function event(payload: string, meta: Readonly<Record<string, string>> = {}): De
   return { ...place, payload: Buffer.from(payload), meta };
 }
 
-function lineOf(from: DecodedEvent, spec: BindingSpec): string {
+function lineOf(from: DecodedEvent, spec: EventToPointMapping): string {
   return eventToLineProtocol(from, spec, ({ at }) => BigInt(at));
 }
 

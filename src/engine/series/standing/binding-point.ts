@@ -9,7 +9,7 @@ import { isTraceField } from "../../../ports/trace-context.ts";
 import { escapeFieldName } from "../results/line-format.ts";
 import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 
-export interface BindingSpec {
+export interface EventToPointMapping {
   readonly measurement: string;
   /** The names of the values that become tags. If the list is empty, all metadata is used. */
   readonly tags: readonly string[];
@@ -28,7 +28,7 @@ type Scalar = string | number | boolean;
  */
 export function eventToLineProtocol(
   event: DecodedEvent,
-  spec: BindingSpec,
+  spec: EventToPointMapping,
   timeOf: (event: DecodedEvent, series: string) => bigint,
 ): string {
   const payload = readPayload(event);

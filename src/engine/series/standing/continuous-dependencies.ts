@@ -3,7 +3,7 @@ import type { SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
-import type { SelectRunner } from "./select-runner.ts";
+import type { StandingSelectRunner } from "./select-runner.ts";
 
 /** Identifies points of one series by its tags and their timestamps. */
 export interface SeriesTimestamps {
@@ -12,7 +12,7 @@ export interface SeriesTimestamps {
 }
 
 /** Points of a measurement that a query writes to. */
-export interface TargetPoints {
+export interface IntoTargetPointSelector {
   readonly target: IntoTarget;
   readonly name: string;
   readonly series: readonly SeriesTimestamps[];
@@ -20,16 +20,16 @@ export interface TargetPoints {
 
 export interface ContinuousQueryDependencies {
   readonly catalog: Catalog;
-  readonly runner: Pick<SelectRunner, "stored" | "batches" | "plan" | "groupsOf" | "reach">;
+  readonly runner: Pick<StandingSelectRunner, "stored" | "batches" | "plan" | "groupsOf" | "reach">;
   readonly write: (request: {
     readonly database: string;
     readonly policy: string;
     readonly lines: Uint8Array;
   }) => Promise<WriteReport>;
   /** Returns the given points that exist. */
-  readonly find: (points: TargetPoints) => Promise<readonly SeriesTimestamps[]>;
+  readonly find: (points: IntoTargetPointSelector) => Promise<readonly SeriesTimestamps[]>;
   /** Deletes points. Points that are written after the call are not affected. */
-  readonly remove: (points: TargetPoints) => Promise<void>;
+  readonly remove: (points: IntoTargetPointSelector) => Promise<void>;
   /** Returns the current time in Unix nanoseconds. */
   readonly now: () => bigint;
   /** The statements of all continuous queries. */

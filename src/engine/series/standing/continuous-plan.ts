@@ -5,14 +5,17 @@
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { restartPeriodOf, windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
+import {
+  cumulativeResetPeriod,
+  crossWindowDependenceOf,
+} from "../../../influxql/window-dependencies.ts";
 import { buildSelectAll } from "../../../influxql/select-all.ts";
-import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
+import { compileGroupByInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import {
   hasUniformWindows,
   maxWindowLengthNs,
-  windowOf,
+  windowContaining,
 } from "../../../influxql/select/compile/windows.ts";
 import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
@@ -23,16 +26,19 @@ import { readsOwnResults } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { LatePointFilter } from "./late-windows.ts";
-import { parseTargetRejection } from "./rejection.ts";
-import type { TargetRejection } from "./rejection.ts";
+import { parseIntoWriteRejection } from "./rejection.ts";
+import type { IntoWriteRejection } from "./rejection.ts";
 import { fieldNamesReadBy } from "./statement-fields.ts";
 import { lookbackWindowCount } from "./windows-before.ts";
 import {
   sourcesRetentionCutoff,
-  measurementsIn,
-  createSourcePredicate,
+  measurementsInSources,
+  createReadsMeasurementPredicate,
 } from "../results/statement-sources.ts";
-import type { SourcePredicate, StatementDefaults } from "../results/statement-sources.ts";
+import type {
+  ReadsMeasurementPredicate,
+  DefaultDatabaseAndPolicy,
+} from "../results/statement-sources.ts";
 
 /** The executable form of a continuous query with GROUP BY time. */
 export interface ContinuousQueryPlan extends LatePointFilter {
@@ -48,7 +54,10 @@ export interface ContinuousQueryPlan extends LatePointFilter {
    * that depend on them. Resolves when the results are durable, with the reason if the target
    * measurement rejected any.
    */
-  readonly run: (span: TimeSpan, state: ContinuousRunState) => Promise<TargetRejection | undefined>;
+  readonly run: (
+    span: TimeSpan,
+    state: ContinuousRunState,
+  ) => Promise<IntoWriteRejection | undefined>;
 }
 
 export interface ContinuousRunState {
@@ -71,42 +80,46 @@ export function planContinuousQuery(
     throw new QueryError("row of a continuous query has no such statement");
   }
   const { select, backfill } = statement;
-  const place = { database: statement.database, policy: "" };
+  const defaults = { database: statement.database, policy: "" };
   const interval = requireGroupByInterval(select, parts.now());
   let isCircle: boolean | undefined;
   const comesBackToIt = (): boolean => (isCircle ??= readsOwnResults(select, parts.queries()));
   /** Returns the start of the first window that may be written. */
   const firstWhole = (known: bigint): bigint => {
-    const kept = sourcesRetentionCutoff(select, place, {
+    const kept = sourcesRetentionCutoff(select, defaults, {
       catalog: parts.catalog,
       now: parts.now(),
     });
-    return minBigInt(firstWithout(select, interval, kept), known);
+    return minBigInt(firstCompleteWindowStart(select, interval, kept), known);
   };
   const run: ContinuousQueryPlan["run"] = async (wanted, { known, removals }) => {
-    const span = groupsOver(interval, wanted, parts.now());
+    const span = alignToQueryWindows(interval, wanted, parts.now());
     if (span === undefined) return undefined;
     const first = firstWhole(known);
-    const from = first === TIME_MIN ? first : windowOf(interval, first - 1n).end;
-    const open = { from, to: maxBigInt(span.to, windowOf(interval, known).start) };
+    const from = first === TIME_MIN ? first : windowContaining(interval, first - 1n).end;
+    const open = { from, to: maxBigInt(span.to, windowContaining(interval, known).start) };
     // A query that reads its own results computes only the scheduled span, so that it cannot
     // trigger itself.
     const request = comesBackToIt()
       ? { span, open: { from: maxBigInt(from, span.from), to: span.to }, known: TIME_MIN, removals }
       : { span, open, known, removals };
-    const message = await computeContinuousWindows(select, request, { place, interval, parts });
+    const message = await computeContinuousWindows(select, request, {
+      place: defaults,
+      interval,
+      parts,
+    });
     if (message === undefined) return undefined;
-    const rejection = parseTargetRejection(message, select.into);
+    const rejection = parseIntoWriteRejection(message, select.into);
     return { ...rejection, canPass: rejection.canPass && !comesBackToIt() };
   };
   const firstPast = async (): Promise<bigint | undefined> => {
-    if (backfill === "all") return oldestSourceTime(select, place, parts);
+    if (backfill === "all") return oldestSourceTime(select, defaults, parts);
     return backfill === undefined ? undefined : parts.now() - backfill;
   };
   return {
     intervals: continuousIntervals(statement, interval),
-    readsPoint: pointReads(select, place, { catalog: parts.catalog, comesBackToIt }),
-    wholePart: (span, known) => wholePart(interval, span, firstWhole(known)),
+    readsPoint: createPointPredicate(select, defaults, { catalog: parts.catalog, comesBackToIt }),
+    wholePart: (span, known) => windowsStartingFrom(interval, span, firstWhole(known)),
     firstPast,
     run,
   };
@@ -114,7 +127,7 @@ export function planContinuousQuery(
 
 /** Returns the interval of GROUP BY time. Throws if the statement has none. */
 export function requireGroupByInterval(select: SelectStatement, now: bigint): GroupByInterval {
-  const interval = compileInterval(select, now);
+  const interval = compileGroupByInterval(select, now);
   if (interval !== undefined) return interval;
   throw new QueryError("a continuous query needs GROUP BY time(...)");
 }
@@ -123,9 +136,9 @@ export function requireGroupByInterval(select: SelectStatement, now: bigint): Gr
  * Returns a predicate for the points that affect the query's results. If the query reads its own
  * results, recomputing would never converge, so late points are ignored as in InfluxDB 1.x.
  */
-function pointReads(
+function createPointPredicate(
   select: SelectStatement,
-  place: StatementDefaults,
+  defaults: DefaultDatabaseAndPolicy,
   {
     catalog,
     comesBackToIt,
@@ -135,12 +148,12 @@ function pointReads(
   },
 ): ContinuousQueryPlan["readsPoint"] {
   // Resolve the sources lazily, so that a query whose policy was dropped still has a schedule.
-  let reads: SourcePredicate | undefined;
+  let reads: ReadsMeasurementPredicate | undefined;
   const names = fieldNamesReadBy(select);
   return (batch, row) => {
     if (comesBackToIt()) return false;
     const measurementId = batch.measurementIds[row] as number;
-    reads ??= createSourcePredicate(select, place, catalog);
+    reads ??= createReadsMeasurementPredicate(select, defaults, catalog);
     if (!reads(batch.policyId, measurementId)) return false;
     if (names === undefined) return true;
     const fields = catalog.measurementById(measurementId)?.fields ?? [];
@@ -173,18 +186,26 @@ function continuousIntervals(
  * Aligns the time span of a scheduled run to the query's windows. Returns undefined if none of them
  * has ended.
  */
-function groupsOver(interval: GroupByInterval, span: TimeSpan, now: bigint): TimeSpan | undefined {
+function alignToQueryWindows(
+  interval: GroupByInterval,
+  span: TimeSpan,
+  now: bigint,
+): TimeSpan | undefined {
   if (hasUniformWindows(interval)) return span;
-  const last = windowOf(interval, span.to - 1n);
-  const from = windowOf(interval, span.from).start;
+  const last = windowContaining(interval, span.to - 1n);
+  const from = windowContaining(interval, span.from).start;
   const to = last.end <= now ? last.end : last.start;
   return to > from ? { from, to } : undefined;
 }
 
 /** Returns the windows of a time span that begin at `first` or later. */
-function wholePart(interval: GroupByInterval, span: TimeSpan, first: bigint): TimeSpan | undefined {
-  if (windowOf(interval, span.from).start >= first) return span;
-  const from = windowOf(interval, first - 1n).end;
+function windowsStartingFrom(
+  interval: GroupByInterval,
+  span: TimeSpan,
+  first: bigint,
+): TimeSpan | undefined {
+  if (windowContaining(interval, span.from).start >= first) return span;
+  const from = windowContaining(interval, first - 1n).end;
   return from < span.to ? { from, to: span.to } : undefined;
 }
 
@@ -192,24 +213,32 @@ function wholePart(interval: GroupByInterval, span: TimeSpan, first: bigint): Ti
  * Returns the start of the first window that needs no point before `time`, assuming that every
  * window has points.
  */
-function firstWithout(select: SelectStatement, interval: GroupByInterval, time: bigint): bigint {
+function firstCompleteWindowStart(
+  select: SelectStatement,
+  interval: GroupByInterval,
+  time: bigint,
+): bigint {
   if (time === TIME_MIN) return time;
   const count = lookbackWindowCount(select);
-  const whole = windowOf(interval, time - 1n).end;
-  const first = windowOf(interval, whole + count * maxWindowLengthNs(interval)).start;
-  if (windowDependenciesOf(select)?.isEndless !== true) return first;
-  return windowOf(restartPeriodOf(interval), first - 1n).end;
+  const whole = windowContaining(interval, time - 1n).end;
+  const first = windowContaining(interval, whole + count * maxWindowLengthNs(interval)).start;
+  if (crossWindowDependenceOf(select)?.isEndless !== true) return first;
+  return windowContaining(cumulativeResetPeriod(interval), first - 1n).end;
 }
 
 /** Returns the time of the oldest point in the sources, or the current time if there is none. */
 export async function oldestSourceTime(
   select: SelectStatement,
-  place: StatementDefaults,
+  defaults: DefaultDatabaseAndPolicy,
   parts: ContinuousQueryDependencies,
 ): Promise<bigint> {
-  const oldest = { ...buildSelectAll(measurementsIn(select.sources)), dimensions: [], limit: 1 };
+  const oldest = {
+    ...buildSelectAll(measurementsInSources(select.sources)),
+    dimensions: [],
+    limit: 1,
+  };
   let first = parts.now();
-  for await (const { rows } of parts.runner.stored(oldest, place)) {
+  for await (const { rows } of parts.runner.stored(oldest, defaults)) {
     for (const [time] of rows) if (typeof time === "bigint" && time < first) first = time;
   }
   return first;

@@ -10,10 +10,10 @@ import type { NamedDefinition } from "../../../models/series/catalog/definitions
 import { SerialQueue } from "../../common/serial-queue.ts";
 import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
-import type { LagWarnings } from "../results/task-report.ts";
-import type { FeedTaskOptions } from "./feed-consumer.ts";
+import type { TaskLagLogger } from "../results/task-report.ts";
+import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
 
-export interface ContinuousRunnerOptions extends FeedTaskOptions<StoredContinuousQuery> {
+export interface ContinuousRunnerOptions extends WriteFeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
   readonly plan: (databaseId: number, text: string) => ContinuousQueryPlan;
 }
@@ -49,10 +49,10 @@ export interface ContinuousQueryState {
   rejectedSince?: number | undefined;
   /** The problem that was logged last. */
   problem?: string | undefined;
-  lag?: LagWarnings;
+  lag?: TaskLagLogger;
 }
 
-export class ContinuousQuerySet {
+export class ContinuousQueryRegistry {
   readonly #options: ContinuousRunnerOptions;
   readonly #states = new Map<string, ContinuousQueryState>();
   /** The background error that was logged last. It is cleared when a row is saved. */

@@ -3,8 +3,8 @@
  * it receives late points, when its source points are retracted, or when the target rejected it.
  *
  * No point is missed. A run sees everything that is durable when it begins, and from that moment
- * new points in its windows count as late. Those windows are recomputed LATE_RECOMPUTE_DELAY_MS
- * later, so that one run covers many late writes.
+ * new points in its windows count as late. Those windows are recomputed
+ * LATE_WINDOW_RECOMPUTE_DELAY_MS later, so that one run covers many late writes.
  */
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -19,24 +19,24 @@ import type { TimeSpan } from "./continuous-schedule.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import {
   earliestSecondOfBatch,
-  LateWindows,
+  LateWindowTracker,
   findLateWindows,
   parseStoredTimeSpans,
   serializeTimeSpans,
 } from "./late-windows.ts";
-import { PendingRetractions } from "./pending-retractions.ts";
+import { PointRetractionQueue } from "./pending-retractions.ts";
 import { LatePointWatcher } from "./late-point-watcher.ts";
-import type { TargetRejection } from "./rejection.ts";
-import { RejectedWindows } from "./rejected-windows.ts";
+import type { IntoWriteRejection } from "./rejection.ts";
+import { RejectedWindowRetryQueue } from "./rejected-windows.ts";
 import { continuousQueryKey } from "./continuous-query-set.ts";
 import type {
   ContinuousQueryId,
-  ContinuousQuerySet,
+  ContinuousQueryRegistry,
   ContinuousRunnerOptions,
 } from "./continuous-query-set.ts";
 
 /** How long late points are collected before their windows are recomputed. */
-export const LATE_RECOMPUTE_DELAY_MS = 1000;
+export const LATE_WINDOW_RECOMPUTE_DELAY_MS = 1000;
 /**
  * The pause after a recomputation, as a multiple of its duration. It leaves time for scheduled
  * runs.
@@ -59,17 +59,17 @@ const PARTLY_EXPIRED_MESSAGE =
 
 export class ContinuousResultUpdater {
   readonly #options: ContinuousRunnerOptions;
-  readonly #queries: ContinuousQuerySet;
-  readonly #late = new LateWindows();
-  readonly #removals = new PendingRetractions();
+  readonly #queries: ContinuousQueryRegistry;
+  readonly #late = new LateWindowTracker();
+  readonly #removals = new PointRetractionQueue();
   readonly #watch: LatePointWatcher;
-  readonly #rejected = new RejectedWindows();
+  readonly #rejected = new RejectedWindowRetryQueue();
   #lateTimer: Timer | undefined;
   #rejectedTimer: Timer | undefined;
   /** The monotonic time before which late windows are not recomputed. */
   #pausedUntil = 0;
 
-  constructor(options: ContinuousRunnerOptions, queries: ContinuousQuerySet) {
+  constructor(options: ContinuousRunnerOptions, queries: ContinuousQueryRegistry) {
     this.#options = options;
     this.#queries = queries;
     this.#watch = new LatePointWatcher({
@@ -100,7 +100,7 @@ export class ContinuousResultUpdater {
     // Retry rejected results soon, because the change may have fixed their target.
     this.#rejectedTimer?.cancel();
     this.#rejectedTimer = undefined;
-    this.#armRejected(LATE_RECOMPUTE_DELAY_MS);
+    this.#armRejected(LATE_WINDOW_RECOMPUTE_DELAY_MS);
   }
 
   close(): void {
@@ -212,7 +212,7 @@ export class ContinuousResultUpdater {
     }
   }
 
-  #armLate(leastMs = LATE_RECOMPUTE_DELAY_MS): void {
+  #armLate(leastMs = LATE_WINDOW_RECOMPUTE_DELAY_MS): void {
     if (this.#queries.isClosed) return;
     const { clock } = this.#options;
     this.#lateTimer ??= clock.after(
@@ -250,7 +250,7 @@ export class ContinuousResultUpdater {
     this.#pausedUntil =
       ended + Math.min((ended - started) * RECOMPUTE_PAUSE_FACTOR, RECOMPUTE_PAUSE_MS_MAX);
     if (!this.#late.isEmpty)
-      this.#armLate(hasFailed ? FAILED_RUN_RETRY_MS : LATE_RECOMPUTE_DELAY_MS);
+      this.#armLate(hasFailed ? FAILED_RUN_RETRY_MS : LATE_WINDOW_RECOMPUTE_DELAY_MS);
   }
 
   /** Recomputes time spans, and removes each from `spans` once it is written. */
@@ -305,7 +305,7 @@ export class ContinuousResultUpdater {
   #recordRejection(
     query: ContinuousQueryId,
     span: TimeSpan,
-    rejection: TargetRejection | undefined,
+    rejection: IntoWriteRejection | undefined,
   ): void {
     const key = continuousQueryKey(query);
     if (rejection?.canPass === true) this.#rejected.add(key, span);

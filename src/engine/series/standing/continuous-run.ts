@@ -12,8 +12,11 @@
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { GroupNameAndTags } from "../../../influxql/result.ts";
-import { maxBridgedGapNs, windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
-import { maxWindowLengthNs, windowOf } from "../../../influxql/select/compile/windows.ts";
+import {
+  maxNeighborPointGapNs,
+  crossWindowDependenceOf,
+} from "../../../influxql/window-dependencies.ts";
+import { maxWindowLengthNs, windowContaining } from "../../../influxql/select/compile/windows.ts";
 import type { GroupByInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -60,7 +63,7 @@ export async function computeContinuousWindows(
   };
   const mayLose = canLose || removals.length > 0;
   const own = { from: maxBigInt(span.from, open.from), to: span.to };
-  const seams = windowDependenciesOf(select);
+  const seams = crossWindowDependenceOf(select);
   if (seams === undefined) {
     if (own.from >= own.to) return undefined;
     const rowsOf: WindowResultSource["rowsOf"] = (part) => {
@@ -71,7 +74,7 @@ export async function computeContinuousWindows(
   // Ignore points in windows that are not computed yet. The runs for those windows will update this
   // span.
   const statement = restrictToTimeSpan(select, { to: open.to });
-  const gapNs = maxBridgedGapNs(interval);
+  const gapNs = maxNeighborPointGapNs(interval);
   let found: Promise<GroupNameAndTags[]> | undefined;
   const changed = (): Promise<GroupNameAndTags[]> => (found ??= changedIn(span));
   const writePart = (part: TimeSpan, wants?: Wants): Promise<string | undefined> => {
@@ -88,7 +91,7 @@ export async function computeContinuousWindows(
     seamless: { ...span, gapNs },
     groups: await changed(),
   });
-  for (const ring of ringsAround(span, { reached: reach.spans, open, interval })) {
+  for (const ring of growingSpansAround(span, { reached: reach.spans, open, interval })) {
     const message = await writePart(ring, ({ tags }) => {
       const window = reach.of(tags);
       return window !== undefined && window.start < ring.to && window.end > ring.from;
@@ -128,7 +131,10 @@ interface RingLimits {
  * Yields spans of growing length on both sides of `span`, until they cover the affected windows
  * that may be written.
  */
-function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): Iterable<TimeSpan> {
+function* growingSpansAround(
+  span: TimeSpan,
+  { reached, open, interval }: RingLimits,
+): Iterable<TimeSpan> {
   let { from: first, to: last } = span;
   for (const { start, end } of reached) {
     first = minBigInt(first, start);
@@ -140,8 +146,14 @@ function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): 
   let to = maxBigInt(span.to, open.from);
   for (let count = 1n; from > first || to < last;) {
     const length = count * maxWindowLengthNs(interval);
-    const earlier = { from: windowOf(interval, maxBigInt(from - length, first)).start, to: from };
-    const later = { from: to, to: windowOf(interval, minBigInt(to + length, last) - 1n).end };
+    const earlier = {
+      from: windowContaining(interval, maxBigInt(from - length, first)).start,
+      to: from,
+    };
+    const later = {
+      from: to,
+      to: windowContaining(interval, minBigInt(to + length, last) - 1n).end,
+    };
     if (from > first) yield earlier;
     if (to < last) yield later;
     from = earlier.from;

@@ -11,13 +11,13 @@ import type { PointRemoval } from "../../../models/series/points/removal-note.ts
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import {
-  LATE_RECOMPUTE_DELAY_MS,
+  LATE_WINDOW_RECOMPUTE_DELAY_MS,
   RECOMPUTE_PAUSE_MS_MAX,
   FAILED_RUN_RETRY_MS,
 } from "./continuous-result-updater.ts";
 import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
-import { SeriesFeed } from "../results/series-feed.ts";
+import { SeriesWriteFeed } from "../results/series-feed.ts";
 
 const minuteMs = 60_000;
 const start = Date.UTC(2030, 0, 1, 12, 0, 30);
@@ -46,7 +46,7 @@ class Fixture {
     this.#runner = new ContinuousQueryRunner({
       shard,
       clock,
-      feed: new SeriesFeed(shard),
+      feed: new SeriesWriteFeed(shard),
       definitions: this.definitions,
       plan: (_, text) => ({
         intervals: { interval: BigInt(text) * 60_000_000_000n, offset: 0n, every: 0n, for: 0n },
@@ -141,9 +141,9 @@ test("ContinuousQueryRunner computes groups again that late points touched", asy
   for (const minute of [1.5, 1.6, 2.1, 4]) await each.write(minute);
   await each.write(1.5, SOURCE + 1);
   await each.write(5.2);
-  await each.pass(LATE_RECOMPUTE_DELAY_MS);
+  await each.pass(LATE_WINDOW_RECOMPUTE_DELAY_MS);
   assert.deepEqual(each.taken(), ["1-3", "4-5"]);
-  await each.pass(LATE_RECOMPUTE_DELAY_MS);
+  await each.pass(LATE_WINDOW_RECOMPUTE_DELAY_MS);
   assert.deepEqual(each.taken(), []);
 });
 
@@ -155,7 +155,7 @@ test("ContinuousQueryRunner finds late points that came before a crash", async (
   await nextTick();
   await before.close();
   const after = await Fixture.open(before.parts);
-  await after.pass(LATE_RECOMPUTE_DELAY_MS);
+  await after.pass(LATE_WINDOW_RECOMPUTE_DELAY_MS);
   assert.deepEqual(after.taken(), ["2-3"]);
 });
 
@@ -202,7 +202,7 @@ test("ContinuousQueryRunner limits the delay of late points after a slow run, an
     each.slow = new Promise((resolve) => (end = resolve));
     await each.write(1);
     await nextTick();
-    await each.parts.clock.advance(LATE_RECOMPUTE_DELAY_MS);
+    await each.parts.clock.advance(LATE_WINDOW_RECOMPUTE_DELAY_MS);
     await nextTick();
     await each.parts.clock.advance(5 * minuteMs);
     end();
@@ -220,7 +220,7 @@ test("ContinuousQueryRunner limits the delay of late points after a slow run, an
   await each.pass(minuteMs);
   await each.write(3);
   await each.pass(0);
-  await each.pass(LATE_RECOMPUTE_DELAY_MS);
+  await each.pass(LATE_WINDOW_RECOMPUTE_DELAY_MS);
   assert.deepEqual(each.taken(), ["0-60"]);
 });
 
@@ -247,7 +247,7 @@ test("ContinuousQueryRunner reads retracted points again after a crash", async (
   await before.close();
   const after = await Fixture.open(before.parts);
   await after.pass(0);
-  await after.pass(LATE_RECOMPUTE_DELAY_MS);
+  await after.pass(LATE_WINDOW_RECOMPUTE_DELAY_MS);
   assert.deepEqual([after.taken(), after.removals], [["2-3"], [removal]]);
   await after.pass(minuteMs);
   assert.deepEqual([after.taken(), after.removals], [["6-7"], []]);

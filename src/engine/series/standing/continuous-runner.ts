@@ -25,9 +25,9 @@ import {
 import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
-import { LagWarnings } from "../results/task-report.ts";
+import { TaskLagLogger } from "../results/task-report.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
-import { continuousQueryKey, ContinuousQuerySet } from "./continuous-query-set.ts";
+import { continuousQueryKey, ContinuousQueryRegistry } from "./continuous-query-set.ts";
 import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-set.ts";
 import {
   ContinuousResultUpdater,
@@ -37,13 +37,13 @@ import {
 
 export class ContinuousQueryRunner {
   readonly #options: ContinuousRunnerOptions;
-  readonly #queries: ContinuousQuerySet;
+  readonly #queries: ContinuousQueryRegistry;
   readonly #results: ContinuousResultUpdater;
   #timer: Timer | undefined;
 
   constructor(options: ContinuousRunnerOptions) {
     this.#options = options;
-    this.#queries = new ContinuousQuerySet(options);
+    this.#queries = new ContinuousQueryRegistry(options);
     this.#results = new ContinuousResultUpdater(options, this.#queries);
   }
 
@@ -65,7 +65,7 @@ export class ContinuousQueryRunner {
       const content = this.#options.definitions.get(query.databaseId, query.name);
       if (content === undefined) return;
       const refusal = this.#options.refusal?.(query);
-      if (refusal !== undefined) throw queryStoppedError(refusal);
+      if (refusal !== undefined) throw queryOwnerDeniedError(refusal);
       const plan = this.#queries.plan(query, content);
       const groups = span && alignToWindows(plan.intervals, span);
       const wanted = groups ?? timeSpanOfRun(plan.intervals, this.#now());
@@ -166,7 +166,7 @@ export class ContinuousQueryRunner {
     runs.lag?.check(this.stateOf(query).lagMs);
     // Create the lag monitor only after the check above, so that the first run does not warn about
     // downtime before this process started.
-    runs.lag ??= new LagWarnings(`Continuous query ${shown(query)}`, warn);
+    runs.lag ??= new TaskLagLogger(`Continuous query ${shown(query)}`, warn);
     let { done, ran } = content;
     runs.retryAt = undefined;
     // The delay before a failed run is retried. A failure leaves the last run time (`ran`)
@@ -226,6 +226,6 @@ export class ContinuousQueryRunner {
 }
 
 /** Returns the error of RUN CONTINUOUS QUERY for a query whose owner lacks permissions. */
-export function queryStoppedError(refusal: string): CronosError {
+export function queryOwnerDeniedError(refusal: string): CronosError {
   return new CronosError("PERMISSION_DENIED", `continuous query is stopped: ${refusal}`);
 }

@@ -4,53 +4,57 @@ import type { SelectStatement } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { TIME_MAX } from "../../../models/series/catalog/series-time.ts";
-import type { CopyingQueryPlan } from "./copying-query-runner.ts";
+import type { PointCopyQueryPlan } from "./copying-query-runner.ts";
 import { oldestSourceTime } from "./continuous-plan.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { parseTargetRejection } from "./rejection.ts";
-import { StaleCopyCandidates } from "./stale-copies.ts";
+import { parseIntoWriteRejection } from "./rejection.ts";
+import { StaleCopiedPointCollector } from "./stale-copies.ts";
 import { sourceFieldPredicate } from "./statement-fields.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 import { withoutFieldConditions } from "./unfiltered-statements.ts";
 import { writeSelectInto } from "../results/into.ts";
 import type { SeriesFeedPoints } from "../results/series-feed.ts";
-import { createSourcePredicate } from "../results/statement-sources.ts";
-import type { StatementDefaults } from "../results/statement-sources.ts";
+import { createReadsMeasurementPredicate } from "../results/statement-sources.ts";
+import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
 
 /** The time span that one step of a backfill copies. Other work runs between the steps. */
 const PAST_SPAN_NS = 7n * 86_400_000_000_000n;
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
-export function planCopyingQuery(
+export function planPointCopyQuery(
   text: string,
   parts: ContinuousQueryDependencies,
-): CopyingQueryPlan {
+): PointCopyQueryPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
   }
   const { select, backfill } = statement;
-  const place = { database: statement.database, policy: "" };
-  const reads = createSourcePredicate(select, place, parts.catalog);
+  const defaults = { database: statement.database, policy: "" };
+  const reads = createReadsMeasurementPredicate(select, defaults, parts.catalog);
   const withHint = (message: string | undefined): string | undefined => {
-    return message === undefined ? undefined : parseTargetRejection(message, select.into).message;
+    return message === undefined
+      ? undefined
+      : parseIntoWriteRejection(message, select.into).message;
   };
   return {
     reads,
     copy: async ({ batches, removals }) => {
       const read = removals.filter(({ policyId, measurementId }) => reads(policyId, measurementId));
-      return withHint(await copyWrites(select, { batches, removals: read }, { place, parts }));
+      return withHint(
+        await copyWrites(select, { batches, removals: read }, { place: defaults, parts }),
+      );
     },
     copySpan: async (span) => {
-      const rows = parts.runner.stored(restrictToTimeSpan(select, span), place);
+      const rows = parts.runner.stored(restrictToTimeSpan(select, span), defaults);
       return withHint((await writeSelectInto(rows, select, parts.write)).message);
     },
     async *past() {
       if (backfill === undefined) return;
       const now = parts.now();
       const first =
-        backfill === "all" ? await oldestSourceTime(select, place, parts) : now - backfill;
+        backfill === "all" ? await oldestSourceTime(select, defaults, parts) : now - backfill;
       yield* spansFrom(first, now);
     },
   };
@@ -66,14 +70,14 @@ async function copyWrites(
   {
     place,
     parts,
-  }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryDependencies },
+  }: { readonly place: DefaultDatabaseAndPolicy; readonly parts: ContinuousQueryDependencies },
 ): Promise<string | undefined> {
   const { runner } = parts;
   const { points, canLose } = withoutFieldConditions(
     select,
     sourceFieldPredicate(select, { place, parts }),
   );
-  const candidates = new StaleCopyCandidates(must(select.into));
+  const candidates = new StaleCopiedPointCollector(must(select.into));
   if (canLose) {
     for await (const chunk of runner.batches(points, place, batches)) {
       candidates.add(

@@ -10,15 +10,15 @@
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
-import { queryStoppedError } from "./continuous-runner.ts";
+import { queryOwnerDeniedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { SeriesFeedPoints } from "../results/series-feed.ts";
-import { LagWarnings } from "../results/task-report.ts";
+import { TaskLagLogger } from "../results/task-report.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
-import type { SourcePredicate } from "../results/statement-sources.ts";
-import type { FeedTaskOptions } from "./feed-consumer.ts";
-import { FeedConsumer } from "./feed-consumer.ts";
+import type { ReadsMeasurementPredicate } from "../results/statement-sources.ts";
+import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
+import { WriteFeedConsumer } from "./feed-consumer.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1000;
@@ -27,24 +27,24 @@ const RETRY_MS = 1000;
  * The executable form of a continuous query without GROUP BY time, which copies rows to its target.
  * Its copy functions resolve with an error message if the target rejected points.
  */
-export interface CopyingQueryPlan {
-  readonly reads: SourcePredicate;
+export interface PointCopyQueryPlan {
+  readonly reads: ReadsMeasurementPredicate;
   readonly copy: (fed: SeriesFeedPoints) => Promise<string | undefined>;
   readonly copySpan: (span: TimeSpan) => Promise<string | undefined>;
   /** Yields the time spans that BACKFILL must copy, oldest first. */
   readonly past: () => AsyncIterable<TimeSpan>;
 }
 
-export interface CopyingQueryRunnerOptions extends FeedTaskOptions<StoredContinuousQuery> {
+export interface PointCopyQueryRunnerOptions extends WriteFeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. Throws if it cannot run with the current catalog. */
-  readonly plan: (text: string) => CopyingQueryPlan;
+  readonly plan: (text: string) => PointCopyQueryPlan;
 }
 
 type Query = NamedDefinition<StoredContinuousQuery>;
 
-export class CopyingQueryRunner {
-  readonly #options: CopyingQueryRunnerOptions;
-  readonly #running = new Map<string, CopyingQuery>();
+export class PointCopyQueryRunner {
+  readonly #options: PointCopyQueryRunnerOptions;
+  readonly #running = new Map<string, PointCopyQuery>();
   /**
    * The queries that currently cannot be planned, with the error and the Unix ms of the first
    * failure.
@@ -52,7 +52,7 @@ export class CopyingQueryRunner {
   readonly #waiting = new Map<string, { readonly since: number; readonly error: string }>();
   #isClosed = false;
 
-  constructor(options: CopyingQueryRunnerOptions) {
+  constructor(options: PointCopyQueryRunnerOptions) {
     this.#options = options;
   }
 
@@ -73,7 +73,7 @@ export class CopyingQueryRunner {
     for (const [key, query] of wanted) {
       if (this.#running.has(key)) continue;
       try {
-        this.#running.set(key, new CopyingQuery(this.#options, query));
+        this.#running.set(key, new PointCopyQuery(this.#options, query));
         this.#waiting.delete(key);
       } catch (error) {
         const { message } = toCronosError(error);
@@ -113,14 +113,14 @@ function keyOf({ databaseId, name, content }: Query): string {
   return `${databaseId} ${name} ${content.text}`;
 }
 
-class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
-  readonly #options: CopyingQueryRunnerOptions;
-  readonly #plan: CopyingQueryPlan;
+class PointCopyQuery extends WriteFeedConsumer<StoredContinuousQuery> {
+  readonly #options: PointCopyQueryRunnerOptions;
+  readonly #plan: PointCopyQueryPlan;
   readonly #ended: Promise<void>;
   /** Serializes the writes to the target, so that a point's newer value is always written last. */
   readonly #copies = new SerialQueue();
 
-  constructor(options: CopyingQueryRunnerOptions, query: Query) {
+  constructor(options: PointCopyQueryRunnerOptions, query: Query) {
     const plan = options.plan(query.content.text);
     super(options, query, { saved: query.content.seen, reads: plan.reads });
     this.#options = options;
@@ -131,7 +131,7 @@ class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
   runNow(span: TimeSpan): Promise<void> {
     return this.#copies.run(async () => {
       const refusal = this.#options.refusal?.(this.definition);
-      if (refusal !== undefined) throw queryStoppedError(refusal);
+      if (refusal !== undefined) throw queryOwnerDeniedError(refusal);
       const refused = await this.#plan.copySpan(span);
       if (refused !== undefined) throw new CronosError("INVALID_ARGUMENT", refused);
     });
@@ -145,10 +145,10 @@ class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
   async #run(): Promise<void> {
     const { shown, warn } = this.#options;
     const title = `Continuous query ${shown(this.definition)}`;
-    const lag = new LagWarnings(title, warn);
+    const lag = new TaskLagLogger(title, warn);
     try {
       await this.mayRun();
-      if (this.definition.content.done === "") await this.#copyPast();
+      if (this.definition.content.done === "") await this.#backfill();
       for await (const fed of this.reader) {
         if (fed.kind === "gap") warn(`${title} missed points: it was behind for too long`);
         else await this.#copyWithRetries(() => this.#plan.copy(fed));
@@ -161,7 +161,7 @@ class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
     }
   }
 
-  async #copyPast(): Promise<void> {
+  async #backfill(): Promise<void> {
     for await (const span of this.#plan.past()) {
       await this.#copyWithRetries(() => this.#plan.copySpan(span));
       if (this.isStopped) return;

@@ -22,7 +22,7 @@ interface BypassRow {
   readonly until?: number;
 }
 
-export interface FeedBypassDependencies {
+export interface WriteFeedBypassDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly isSpread: () => boolean;
@@ -30,15 +30,15 @@ export interface FeedBypassDependencies {
   readonly isRead: (policyId: number) => boolean;
 }
 
-export class FeedBypass {
-  readonly #parts: FeedBypassDependencies;
+export class WriteFeedBypassSwitch {
+  readonly #parts: WriteFeedBypassDependencies;
   /**
    * The monotonic time before which bypassing is not allowed, because streams of the previous
    * process may still resume.
    */
   readonly #notBefore: number;
 
-  constructor(parts: FeedBypassDependencies) {
+  constructor(parts: WriteFeedBypassDependencies) {
     const hadStreams = rowIn(parts.shard.tip)?.until !== undefined;
     this.#parts = parts;
     this.#notBefore = parts.clock.monotonic() + (hadStreams ? STREAM_RESUME_PERIOD_MS : 0);

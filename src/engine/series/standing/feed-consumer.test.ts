@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
-import { SeriesFeed } from "../results/series-feed.ts";
+import { SeriesWriteFeed } from "../results/series-feed.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
-import { FeedConsumer } from "./feed-consumer.ts";
+import { WriteFeedConsumer } from "./feed-consumer.ts";
 
 /** Takes a step every 100 ms. */
-class Stepper extends FeedConsumer<StoredSeriesBinding> {
+class Stepper extends WriteFeedConsumer<StoredSeriesBinding> {
   steps = 0;
   saves = 0;
 
@@ -27,7 +27,7 @@ class Stepper extends FeedConsumer<StoredSeriesBinding> {
 async function setUp(t: TestContext, refusal: () => string | undefined) {
   const { engine, clock } = await EngineFixture.start(t);
   const { shard } = engine.shardParts;
-  const parts = { shard, clock, feed: new SeriesFeed(shard, () => false), refusal };
+  const parts = { shard, clock, feed: new SeriesWriteFeed(shard, () => false), refusal };
   const stepper = new Stepper(
     { ...parts, definitions: engine.seriesModels.bindings, shown: () => "", warn: assert.fail },
     { databaseId: 1, name: "s", content: { text: "" } },
@@ -36,7 +36,7 @@ async function setUp(t: TestContext, refusal: () => string | undefined) {
   return { clock, stepper, ended: stepper.run() };
 }
 
-test("FeedConsumer saves its position once a second, until it is stopped", async (t) => {
+test("WriteFeedConsumer saves its position once a second, until it is stopped", async (t) => {
   const { clock, stepper, ended } = await setUp(t, () => undefined);
   await clock.advance(2_550);
   await Promise.all([stepper.stop(), ended]);
@@ -44,7 +44,7 @@ test("FeedConsumer saves its position once a second, until it is stopped", async
   assert.deepEqual([stepper.steps, stepper.saves], [26, 2]);
 });
 
-test("FeedConsumer waits without permission, and checks again when it is woken", async (t) => {
+test("WriteFeedConsumer waits without permission, and checks again when it is woken", async (t) => {
   let refusal: string | undefined = "denied";
   const { clock, stepper, ended } = await setUp(t, () => refusal);
   stepper.wake();

@@ -11,17 +11,17 @@ import type {
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { BatchingFeedReader } from "../results/batching-feed-reader.ts";
-import type { SeriesFeed } from "../results/series-feed.ts";
-import type { FormatDefinitionName, SeriesTaskStatus } from "../results/task-report.ts";
-import type { SourcePredicate } from "../results/statement-sources.ts";
+import type { SeriesWriteFeed } from "../results/series-feed.ts";
+import type { SeriesTaskNameFormatter, SeriesTaskStatus } from "../results/task-report.ts";
+import type { ReadsMeasurementPredicate } from "../results/statement-sources.ts";
 
 const POSITION_MS = 1000;
 
 /** The dependencies that continuous queries and subscriptions share. */
-export interface FeedTaskOptions<Content extends object> {
+export interface WriteFeedTaskOptions<Content extends object> {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly feed: SeriesFeed;
+  readonly feed: SeriesWriteFeed;
   readonly definitions: DefinitionStore<Content>;
   /**
    * Returns why a task may not run now, or undefined if it may. Call changed() when the result
@@ -29,26 +29,26 @@ export interface FeedTaskOptions<Content extends object> {
    */
   readonly refusal?: (work: Omit<NamedDefinition<Content>, "content">) => string | undefined;
   /** Formats a task's name for messages. */
-  readonly shown: FormatDefinitionName;
+  readonly shown: SeriesTaskNameFormatter;
   readonly warn: (message: string) => void;
 }
 
-export abstract class FeedConsumer<Content extends object> {
+export abstract class WriteFeedConsumer<Content extends object> {
   readonly definition: NamedDefinition<Content>;
   protected readonly reader: BatchingFeedReader;
   /** The feed position that is saved in the definition's row. */
   protected saved: number;
   protected problem: string | undefined;
   protected isStopped = false;
-  readonly #options: FeedTaskOptions<Content>;
+  readonly #options: WriteFeedTaskOptions<Content>;
   readonly #releaseLog: () => void;
   #timer: Timer | undefined;
   #wake: (() => void) | undefined;
 
   constructor(
-    options: FeedTaskOptions<Content>,
+    options: WriteFeedTaskOptions<Content>,
     definition: NamedDefinition<Content>,
-    { saved, reads }: { readonly saved: number; readonly reads?: SourcePredicate },
+    { saved, reads }: { readonly saved: number; readonly reads?: ReadsMeasurementPredicate },
   ) {
     this.#options = options;
     this.definition = definition;

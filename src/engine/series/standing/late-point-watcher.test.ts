@@ -4,7 +4,7 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { until } from "../../../../test/support/until.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
-import { SeriesFeed } from "../results/series-feed.ts";
+import { SeriesWriteFeed } from "../results/series-feed.ts";
 import { LatePointWatcher } from "./late-point-watcher.ts";
 
 test("LatePointWatcher resumes from the saved positions, and requests that they be saved", async () => {
@@ -21,7 +21,7 @@ test("LatePointWatcher resumes from the saved positions, and requests that they 
   const watch: LatePointWatcher = new LatePointWatcher({
     shard,
     clock,
-    feed: new SeriesFeed(shard),
+    feed: new SeriesWriteFeed(shard),
     kept: () => [kept],
     keep: () => (kept = watch.seen),
     note: ({ index }) => noted.push(index),

@@ -7,18 +7,22 @@ import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { SeriesFeedPoints, SeriesFeedReader, SeriesFeed } from "../results/series-feed.ts";
+import type {
+  SeriesFeedPoints,
+  SeriesFeedReader,
+  SeriesWriteFeed,
+} from "../results/series-feed.ts";
 
 /**
  * The delay before the queries' positions are saved, once they are preventing the log from being
  * trimmed.
  */
-const SEEN_MS = 1000;
+const SAVE_POSITION_MS = 1000;
 
 export interface LatePointWatcherOptions {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly feed: SeriesFeed;
+  readonly feed: SeriesWriteFeed;
   /** Returns the saved positions (`seen`) of all queries that have computed results. */
   readonly kept: () => readonly number[];
   /** Saves the current position in the queries' rows. */
@@ -45,9 +49,9 @@ export class LatePointWatcher {
   start(): void {
     if (this.#reader !== undefined) return;
     const { feed, shard } = this.#options;
-    this.#reader = feed.read(this.#firstUnseen());
+    this.#reader = feed.read(this.#firstUncheckedRecord());
     this.#release = shard.holdLog(() => {
-      const first = this.#firstUnseen();
+      const first = this.#firstUncheckedRecord();
       // Schedule saving the queries' log positions, so that the next attempt to trim the log gets
       // further.
       if (first <= this.seen) this.#saveSoon();
@@ -77,12 +81,12 @@ export class LatePointWatcher {
   }
 
   /** Returns the first record that a restart would have to check for late points. */
-  #firstUnseen(): LogIndex {
+  #firstUncheckedRecord(): LogIndex {
     return logIndex(Math.min(this.seen, ...this.#options.kept()) + 1);
   }
 
   #saveSoon(): void {
-    this.#timer ??= this.#options.clock.after(SEEN_MS, () => {
+    this.#timer ??= this.#options.clock.after(SAVE_POSITION_MS, () => {
       this.#timer = undefined;
       this.#options.keep();
     });

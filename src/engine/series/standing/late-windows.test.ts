@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import {
-  LateWindows,
+  LateWindowTracker,
   findLateWindows,
   parseStoredTimeSpans,
   serializeTimeSpans,
@@ -24,8 +24,8 @@ test("findLateWindows() returns the windows of the points that a query reads", (
   assert.deepEqual(findLateWindows(batch, reads, 90n * second), [span(10n, 20n), span(30n, 40n)]);
 });
 
-test("LateWindows merges spans, and take() returns them once", () => {
-  const late = new LateWindows();
+test("LateWindowTracker merges spans, and take() returns them once", () => {
+  const late = new LateWindowTracker();
   late.add("q", [span(0n, 10n), span(40n, 50n)]);
   late.add("q", [span(10n, 20n)]);
   assert.deepEqual(late.of("q"), [span(0n, 20n), span(40n, 50n)]);

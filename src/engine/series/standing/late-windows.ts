@@ -21,7 +21,7 @@ export interface LatePointFilter {
   readonly readsPoint: (batch: WriteBatch, row: number) => boolean;
 }
 
-export class LateWindows {
+export class LateWindowTracker {
   /** The time spans that each query must recompute. No list is empty. */
   readonly #spans = new Map<string, readonly TimeSpan[]>();
 

@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
 import { nextTick } from "../../../../test/support/test-shard.ts";
-import type { SendPoints } from "./subscription-sender.ts";
+import type { PointSender } from "./subscription-sender.ts";
 
 /** Servers that are reached as http://a:1 and http://b:1. */
 async function openServers() {
   const servers = new Map<string, SeriesEngine>();
   /** Each point that was sent, as "destination value". */
   const sent: string[] = [];
-  const send: SendPoints = async (destination, { database, policy, lines }) => {
+  const send: PointSender = async (destination, { database, policy, lines }) => {
     const name = new URL(destination).hostname;
     sent.push(...Array.from(lines.matchAll(/v=(\d)/g), ([, value]) => `${name} ${value}`));
     const request = { database, policy, lines: Buffer.from(lines) };

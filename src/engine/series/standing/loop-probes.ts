@@ -22,12 +22,12 @@ const PER_WRITE_MAX = 16;
  * The interval between probes of a destination. It is also the minimum time for which a sent line
  * is watched.
  */
-export const LOOP_PROBE_INTERVAL_MS = 10_000;
+export const SUBSCRIPTION_LOOP_PROBE_MS = 10_000;
 /**
  * A loop has ended when no probe has returned for this long, which is more than twice the longest
  * retry delay.
  */
-export const LOOP_CLEARED_AFTER_MS = 75_000;
+export const SUBSCRIPTION_LOOP_EXPIRY_MS = 75_000;
 
 export interface LoopProbeLocation {
   readonly databaseId: number;
@@ -41,7 +41,7 @@ interface KnownProbe {
   readonly home?: { readonly place: string; readonly onBack: () => void };
 }
 
-export class LoopProbes {
+export class SubscriptionLoopDetector {
   readonly #random: Random;
   /** The remembered probes, oldest first. */
   readonly #known = new Map<string, KnownProbe>();
@@ -56,8 +56,8 @@ export class LoopProbes {
    */
   make(from: LoopProbeLocation, onBack: () => void): string {
     const probe = `${MARK}${Buffer.from(this.#random.bytes(NAME_BYTES)).toString("hex")}\n`;
-    const place = keyOf(from);
-    this.#add(probe, { places: new Set([place]), home: { place, onBack } });
+    const locationKey = keyOf(from);
+    this.#add(probe, { places: new Set([locationKey]), home: { place: locationKey, onBack } });
     return probe;
   }
 
@@ -75,11 +75,11 @@ export class LoopProbes {
     return fresh;
   }
 
-  #visit(probe: string, place: string): boolean {
+  #visit(probe: string, locationKey: string): boolean {
     const known = this.#known.get(probe) ?? this.#add(probe, { places: new Set() });
-    if (known.home?.place === place) known.home.onBack();
-    if (known.places.has(place)) return false;
-    known.places.add(place);
+    if (known.home?.place === locationKey) known.home.onBack();
+    if (known.places.has(locationKey)) return false;
+    known.places.add(locationKey);
     return true;
   }
 
@@ -92,7 +92,7 @@ export class LoopProbes {
 }
 
 /** Samples one line that a subscription has sent, and detects when that line is written again. */
-export class ReturningLineDetector {
+export class EchoedWriteDetector {
   readonly #clock: Clock;
   #line: string | undefined;
   /** The monotonic time at which the line was sampled. */
@@ -114,7 +114,7 @@ export class ReturningLineDetector {
   hasEcho(lines: string, { index, newest }: { index: number; newest: number }): boolean {
     const isEcho = this.#line !== undefined && lines.includes(this.#line);
     const now = this.#clock.monotonic();
-    if (now - this.#since >= LOOP_PROBE_INTERVAL_MS) this.#dueBy ??= newest;
+    if (now - this.#since >= SUBSCRIPTION_LOOP_PROBE_MS) this.#dueBy ??= newest;
     if (this.#line === undefined || (this.#dueBy !== undefined && index >= this.#dueBy)) {
       // Copy the line, because a string slice would keep all the lines in memory.
       this.#line = Buffer.from(lines.slice(0, lines.indexOf("\n") + 1)).toString();

@@ -15,7 +15,7 @@ interface Waiting {
   points: number;
 }
 
-export class PendingRetractions {
+export class PointRetractionQueue {
   /** The pending retractions of each query, oldest first. */
   readonly #waiting = new Map<string, Waiting>();
 

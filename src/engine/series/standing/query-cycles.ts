@@ -4,8 +4,8 @@
  * that do not exist yet.
  */
 import type { Measurement, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
-import { regexTester } from "../state/match-series.ts";
-import { measurementsIn } from "../results/statement-sources.ts";
+import { createRegexPredicate } from "../state/match-series.ts";
+import { measurementsInSources } from "../results/statement-sources.ts";
 import { fieldNamesReadBy, fieldNamesWrittenBy, fieldNamesMayOverlap } from "./statement-fields.ts";
 
 /** Returns true if a query may read its own results, directly or through the other queries. */
@@ -33,8 +33,8 @@ export function readsOwnResults(
 function feeds(from: SelectStatement, to: SelectStatement): boolean {
   const { into, sources } = from;
   if (into === undefined) return false;
-  const written = into.isSameName ? measurementsIn(sources) : [writtenName(into)];
-  const isSameMeasurement = measurementsIn(to.sources).some((source) => {
+  const written = into.isSameName ? measurementsInSources(sources) : [writtenName(into)];
+  const isSameMeasurement = measurementsInSources(to.sources).some((source) => {
     if (source.database !== into.database || source.policy !== into.policy) return false;
     return written.some((each) => mayBeSame(each, source));
   });
@@ -58,6 +58,7 @@ type Named = Pick<Measurement, "name"> & Partial<Pick<Measurement, "regex">>;
  * overlap.
  */
 function mayBeSame(a: Named, b: Named): boolean {
-  if (a.regex !== undefined) return b.regex !== undefined || regexTester(a.regex.source)(b.name);
-  return b.regex === undefined ? a.name === b.name : regexTester(b.regex.source)(a.name);
+  if (a.regex !== undefined)
+    return b.regex !== undefined || createRegexPredicate(a.regex.source)(b.name);
+  return b.regex === undefined ? a.name === b.name : createRegexPredicate(b.regex.source)(a.name);
 }

@@ -12,8 +12,8 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { LATE_WINDOW_RESEND_DELAY_MS, streamQuery } from "./query-stream.ts";
-import type { StreamItem, StreamSource } from "./query-stream.ts";
-import { SeriesFeed } from "../results/series-feed.ts";
+import type { QueryStreamItem, QueryStreamSource } from "./query-stream.ts";
+import { SeriesWriteFeed } from "../results/series-feed.ts";
 
 const start = Date.UTC(2030, 0, 1);
 const minute = 60_000_000_000n;
@@ -22,17 +22,17 @@ const MEASUREMENT = 1;
 
 class Fixture {
   readonly parts: TestShard;
-  readonly #feed: SeriesFeed;
+  readonly #feed: SeriesWriteFeed;
   readonly #storage: SeriesStorage;
   readonly #taken: string[] = [];
-  stream: AsyncIterableIterator<StreamItem> | undefined;
+  stream: AsyncIterableIterator<QueryStreamItem> | undefined;
   /** The number of minutes whose points retention has deleted. */
   removed = 0;
   lastToken = "";
 
   constructor(parts: TestShard) {
     this.parts = parts;
-    this.#feed = new SeriesFeed(parts.shard);
+    this.#feed = new SeriesWriteFeed(parts.shard);
     const { shard, clock } = parts;
     this.#storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   }
@@ -46,7 +46,7 @@ class Fixture {
    * minute.
    */
   follow(withWindows: boolean, token?: number): void {
-    const source: StreamSource = {
+    const source: QueryStreamSource = {
       reads: (_, measurementId) => measurementId === MEASUREMENT,
       windowOf: withWindows ? windowOf : undefined,
       selectFrom: (batches) => chunkNamed(`rows ${batches[0]?.rows ?? 0}`),

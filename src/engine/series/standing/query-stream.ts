@@ -18,8 +18,8 @@ import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { WindowFiller } from "./window-filler.ts";
-import type { SeriesFeedItem, SeriesFeedPoints, SeriesFeed } from "../results/series-feed.ts";
+import type { EmptyWindowFiller } from "./window-filler.ts";
+import type { SeriesFeedItem, SeriesFeedPoints, SeriesWriteFeed } from "../results/series-feed.ts";
 
 /** How long late points are collected before their window is sent again. */
 export const LATE_WINDOW_RESEND_DELAY_MS = 50;
@@ -32,7 +32,7 @@ const OPEN_WINDOWS_MAX = 10_000;
  * How long a window with fill() waits for points in flight, whose groups would otherwise appear
  * empty.
  */
-export const FILLED_WINDOW_DELAY_MS = 1000;
+export const FILL_WINDOW_SEND_DELAY_MS = 1000;
 /**
  * The maximum number of missed windows that a stream with fill() catches up on. Older windows
  * become a gap.
@@ -45,7 +45,7 @@ export interface StreamWindow {
   readonly end: bigint;
 }
 
-export type StreamItem =
+export type QueryStreamItem =
   | { readonly kind: "rows"; readonly chunk: SeriesChunk; readonly token: string }
   /**
    * The stream has missed data: the log was trimmed before the stream read it, or retention deleted
@@ -57,7 +57,7 @@ export type StreamItem =
  * A stream's interface to its query. The stream does not cache the results, because the schema can
  * change.
  */
-export interface StreamSource {
+export interface QueryStreamSource {
   /** Returns true if the query reads this measurement in this retention policy. */
   readonly reads: (policyId: number, measurementId: number) => boolean;
   /**
@@ -73,8 +73,8 @@ export interface StreamSource {
   readonly selectFrom: (batches: readonly WriteBatch[]) => AsyncIterable<SeriesChunk>;
   /** Runs the query over all stored points of a window. */
   readonly selectWindow: (window: StreamWindow) => AsyncIterable<SeriesChunk>;
-  /** Creates a stream's `WindowFiller`. It is set only if the query has fill(). */
-  readonly fill?: () => WindowFiller;
+  /** Creates a stream's `EmptyWindowFiller`. It is set only if the query has fill(). */
+  readonly fill?: () => EmptyWindowFiller;
   /**
    * Returns the time before which retention may have deleted points. If omitted, no points expire.
    */
@@ -82,17 +82,17 @@ export interface StreamSource {
 }
 
 export interface QueryStreamOptions {
-  readonly feed: SeriesFeed;
+  readonly feed: SeriesWriteFeed;
   readonly clock: Clock;
-  readonly source: StreamSource;
+  readonly source: QueryStreamSource;
   /** The token to resume from. By default the stream starts now. */
-  readonly token?: StreamToken;
+  readonly token?: StreamResumeToken;
   /** The record after which the feed is complete. Earlier writes may have bypassed it. */
   readonly completeAfter?: number | undefined;
 }
 
 /** A parsed resume token. Its text form is "index", or "index-time" with fill(). */
-export interface StreamToken {
+export interface StreamResumeToken {
   /** The last record whose rows were sent. */
   readonly index: LogIndex;
   /** The start of the next window of a stream with fill(), in Unix nanoseconds. */
@@ -100,7 +100,7 @@ export interface StreamToken {
 }
 
 /** Starts a stream. Breaking out of the loop closes it. */
-export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<StreamItem> {
+export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<QueryStreamItem> {
   const { feed, token, completeAfter = 0 } = options;
   const { reads, mayHave } = options.source;
   const from = token && logIndex(Math.max(token.index, completeAfter) + 1);
@@ -110,7 +110,7 @@ export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<
     options.source.windowOf === undefined
       ? rowItems(reader, options.source)
       : new WindowStream(reader, options).items();
-  const iterator: AsyncIterableIterator<StreamItem> = {
+  const iterator: AsyncIterableIterator<QueryStreamItem> = {
     next: () => items.next(),
     return: async () => {
       // Close the reader first, because a waiting generator would handle return() only after the
@@ -125,8 +125,8 @@ export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<
 
 async function* rowItems(
   reader: AsyncIterableIterator<SeriesFeedItem>,
-  source: StreamSource,
-): AsyncGenerator<StreamItem, undefined> {
+  source: QueryStreamSource,
+): AsyncGenerator<QueryStreamItem, undefined> {
   for await (const fed of reader) {
     const token = String(fed.index);
     if (fed.kind === "gap") yield { kind: "gap", token };
@@ -154,11 +154,11 @@ interface OpenWindow extends StreamWindow {
 class WindowStream {
   readonly #reader: AsyncIterableIterator<SeriesFeedItem>;
   readonly #clock: Clock;
-  readonly #source: StreamSource;
+  readonly #source: QueryStreamSource;
   readonly #windowOf: (time: bigint) => StreamWindow;
   /** The windows that have unsent changes, by start time. */
   readonly #open = new Map<bigint, OpenWindow>();
-  readonly #filled: WindowFiller | undefined;
+  readonly #filled: EmptyWindowFiller | undefined;
   /**
    * The next window that a stream with fill() sends. Only earlier windows are tracked in `#open`.
    */
@@ -179,7 +179,7 @@ class WindowStream {
     this.#next = this.#windowOf(token?.time ?? BigInt(clock.now()) * MILLISECOND_NS);
   }
 
-  async *items(): AsyncGenerator<StreamItem, undefined> {
+  async *items(): AsyncGenerator<QueryStreamItem, undefined> {
     let next = this.#reader.next();
     if (this.#next !== undefined) await this.#filled?.begin(spanOf(this.#next));
     for (;;) {
@@ -213,7 +213,7 @@ class WindowStream {
   }
 
   /** Sends the windows of a stream with fill() that have ended. */
-  async *#sendFilled(now: number): AsyncGenerator<StreamItem, undefined> {
+  async *#sendFilled(now: number): AsyncGenerator<QueryStreamItem, undefined> {
     let next = this.#next;
     const filled = this.#filled;
     if (next === undefined || filled === undefined) return undefined;
@@ -237,7 +237,7 @@ class WindowStream {
     return undefined;
   }
 
-  async *#sendDue(): AsyncGenerator<StreamItem, undefined> {
+  async *#sendDue(): AsyncGenerator<QueryStreamItem, undefined> {
     const now = this.#clock.now();
     yield* this.#sendFilled(now);
     const due = [...this.#open.values()].filter(({ at }) => at <= now);
@@ -303,5 +303,5 @@ function spanOf({ start, end }: StreamWindow): TimeSpan {
  * have arrived.
  */
 function filledAt({ end }: StreamWindow): number {
-  return Number(end / MILLISECOND_NS) + FILLED_WINDOW_DELAY_MS;
+  return Number(end / MILLISECOND_NS) + FILL_WINDOW_SEND_DELAY_MS;
 }

@@ -1,10 +1,10 @@
 /** Tests that rejected windows are retried without blocking each other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RejectedWindows } from "./rejected-windows.ts";
+import { RejectedWindowRetryQueue } from "./rejected-windows.ts";
 
-test("RejectedWindows retries larger batches while they are accepted", async () => {
-  const rejected = new RejectedWindows();
+test("RejectedWindowRetryQueue retries larger batches while they are accepted", async () => {
+  const rejected = new RejectedWindowRetryQueue();
   rejected.add("q", { from: 0n, to: 100n });
   rejected.remove("q", { from: 90n, to: 200n });
   const tried: string[] = [];

@@ -3,10 +3,10 @@
  * integer field. Retries begin with one window, and double in size while they succeed.
  */
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { LateWindows } from "./late-windows.ts";
+import { LateWindowTracker } from "./late-windows.ts";
 
-export class RejectedWindows {
-  readonly #groups = new LateWindows();
+export class RejectedWindowRetryQueue {
+  readonly #groups = new LateWindowTracker();
   /**
    * The time at which each query's next retry begins, so that a permanently rejected window does
    * not block the others.

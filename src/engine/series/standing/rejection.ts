@@ -3,17 +3,17 @@ import type { IntoTarget } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { fieldTypeNames } from "../../../models/series/columns/field-type.ts";
 
-export interface TargetRejection {
+export interface IntoWriteRejection {
   readonly message: string;
   /** Whether the same results may be accepted later. */
   readonly canPass: boolean;
 }
 
 /** Classifies the error message of a write, and appends a hint if there is one. */
-export function parseTargetRejection(
+export function parseIntoWriteRejection(
   message: string,
   target: IntoTarget | undefined,
-): TargetRejection {
+): IntoWriteRejection {
   const canPass = !message.startsWith("partial write: points beyond retention policy");
   return { message: message + helpFor(message, target), canPass };
 }

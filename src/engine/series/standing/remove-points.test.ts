@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
-import { SeriesFeed } from "../results/series-feed.ts";
+import { SeriesWriteFeed } from "../results/series-feed.ts";
 import type { SeriesFeedItem } from "../results/series-feed.ts";
-import { findTargetPoints, removeTargetPoints } from "./remove-points.ts";
+import { findIntoTargetPoints, deleteIntoTargetPoints } from "./remove-points.ts";
 
-test("removeTargetPoints() removes only the given times, and the feed reports them", async () => {
+test("deleteIntoTargetPoints() removes only the given times, and the feed reports them", async () => {
   const db = await openQueryFixture();
   await db.write("m,host=a v=1 1\nm,host=a v=1 2\nm,host=a v=1 3\nm,host=b v=1 2\n");
   const points = (...times: bigint[]) => ({
@@ -13,10 +13,10 @@ test("removeTargetPoints() removes only the given times, and the feed reports th
     name: "m",
     series: ["a", "c"].map((host) => ({ tags: [["host", host] as const], times: new Set(times) })),
   });
-  const reader = new SeriesFeed(db.shard).read();
-  await removeTargetPoints(points(1n, 3n, 4n), db);
+  const reader = new SeriesWriteFeed(db.shard).read();
+  await deleteIntoTargetPoints(points(1n, 3n, 4n), db);
   const left = [{ tags: [["host", "a"]], times: new Set([2n]) }];
-  assert.deepEqual(await findTargetPoints(points(1n, 2n, 3n), db), left);
+  assert.deepEqual(await findIntoTargetPoints(points(1n, 2n, 3n), db), left);
   const { value }: IteratorResult<SeriesFeedItem, undefined> = await reader.next();
   assert.ok(value?.kind === "points");
   const told = value.removals.map(({ time, seriesIds }) => [time, seriesIds.length]);

@@ -6,7 +6,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import { findStoredPoints } from "../points/point-views.ts";
 import type { PointsBySeriesAndTime } from "../points/point-views.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { SeriesTimestamps, TargetPoints } from "./continuous-dependencies.ts";
+import type { SeriesTimestamps, IntoTargetPointSelector } from "./continuous-dependencies.ts";
 
 interface TargetPointDependencies {
   readonly shard: Shard;
@@ -15,8 +15,8 @@ interface TargetPointDependencies {
 }
 
 /** Returns the given points that exist. */
-export async function findTargetPoints(
-  points: TargetPoints,
+export async function findIntoTargetPoints(
+  points: IntoTargetPointSelector,
   parts: TargetPointDependencies,
 ): Promise<SeriesTimestamps[]> {
   const { series, ...asked } = idsOf(points, parts);
@@ -35,8 +35,8 @@ export async function findTargetPoints(
  * Deletes points, and resolves when that is durable. Points written after the call are not
  * affected. The log records the deleted points for downstream queries.
  */
-export async function removeTargetPoints(
-  points: TargetPoints,
+export async function deleteIntoTargetPoints(
+  points: IntoTargetPointSelector,
   parts: TargetPointDependencies,
 ): Promise<void> {
   const { series, ...asked } = idsOf(points, parts);
@@ -49,7 +49,7 @@ interface StoredSeries extends PointsBySeriesAndTime {
 }
 
 function idsOf(
-  { target, name, series }: TargetPoints,
+  { target, name, series }: IntoTargetPointSelector,
   parts: TargetPointDependencies,
 ): StoredSeries {
   const { catalog, index } = parts.models;

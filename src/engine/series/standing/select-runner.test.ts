@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
-import { unlimitedMemory } from "../../../influxql/memory-account.ts";
+import { unlimitedMemoryAccount } from "../../../influxql/memory-account.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { SelectRunner } from "./select-runner.ts";
+import { StandingSelectRunner } from "./select-runner.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 
 async function rowsOf(chunks: AsyncIterable<SeriesChunk>): Promise<string[]> {
@@ -16,13 +16,19 @@ async function rowsOf(chunks: AsyncIterable<SeriesChunk>): Promise<string[]> {
   return rows;
 }
 
-test("SelectRunner reads all points in a span, or only the points of a write", async () => {
+test("StandingSelectRunner reads all points in a span, or only the points of a write", async () => {
   const { shard, models, a, b, write } = await openSeriesFixture();
   for (const time of [1n, 5n, 9n]) await write(a, time);
   await write(b, 5n);
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
-  const runner = new SelectRunner({ shard, clock, random, models, queryMemory: unlimitedMemory });
+  const runner = new StandingSelectRunner({
+    shard,
+    clock,
+    random,
+    models,
+    queryMemory: unlimitedMemoryAccount,
+  });
   const [statement] = parseQuery("SELECT v, host FROM cpu WHERE host = 'a' OR v > 7");
   assert.ok(statement?.kind === "select");
   const place = { database: "db", policy: "" };

@@ -7,21 +7,21 @@ import { getOrCreate } from "../../../base/maps.ts";
 import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planWithoutRunning } from "../../../influxql/plan-without-running.ts";
 import { listResultGroups, findAffectedWindows } from "../../../influxql/analyze-select.ts";
-import type { AffectedWindows } from "../../../influxql/analyze-select.ts";
+import type { WindowsAffectedByChange } from "../../../influxql/analyze-select.ts";
 import { findLikelyMistakes } from "../../../influxql/likely-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import type {
   GroupNameAndTags,
-  IncrementalTimeSpan,
+  IncrementalSelectSpan,
   SelectContext,
   SelectLimits,
   SeriesChunk,
 } from "../../../influxql/result.ts";
-import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.ts";
+import type { MeasurementInfo, SelectDataSource } from "../../../influxql/select-data.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
-import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
+import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { removalToBatch } from "../../../models/series/points/removal-note.ts";
@@ -30,15 +30,18 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
-import { BatchSelectData } from "../state/batch-select-data.ts";
+import { WriteBatchDataSource } from "../state/batch-select-data.ts";
 import { affectedMeasurements } from "../results/series-feed.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { SourcePredicate, StatementDefaults } from "../results/statement-sources.ts";
-import { openSelectSnapshot, openLocalSelectData } from "../state/select-snapshot.ts";
+import type {
+  ReadsMeasurementPredicate,
+  DefaultDatabaseAndPolicy,
+} from "../results/statement-sources.ts";
+import { openSelectSnapshot, openLocalDataSource } from "../state/select-snapshot.ts";
 import type { SelectSnapshot } from "../state/select-snapshot.ts";
-import { StoredSelectData, TagCache } from "../state/stored-select-data.ts";
-import { splitAtTypeChanges, restrictDataToTimeRange } from "../state/type-spans.ts";
-import type { UniformTypeTimeRange } from "../state/type-spans.ts";
+import { StorageDataSource, TagCache } from "../state/stored-select-data.ts";
+import { splitAtFieldTypeChanges, restrictDataToTimeRange } from "../state/type-spans.ts";
+import type { StableFieldTypesTimeRange } from "../state/type-spans.ts";
 
 const limits: SelectLimits = {
   seriesMax: 0,
@@ -48,7 +51,7 @@ const limits: SelectLimits = {
   chunkRows: 5000,
 };
 
-export interface SelectRunnerOptions {
+export interface StandingSelectRunnerOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
@@ -57,15 +60,15 @@ export interface SelectRunnerOptions {
   readonly queryMemory: MemoryAccount;
 }
 
-export class SelectRunner {
-  readonly #options: SelectRunnerOptions;
+export class StandingSelectRunner {
+  readonly #options: StandingSelectRunnerOptions;
   readonly #tags: TagCache;
   /** Caches of derived data, shared by all queries that process the same write. */
-  readonly #batches = new WeakMap<readonly WriteBatch[], BatchSelectData>();
-  readonly #spans = new WeakMap<readonly WriteBatch[], readonly UniformTypeTimeRange[]>();
+  readonly #batches = new WeakMap<readonly WriteBatch[], WriteBatchDataSource>();
+  readonly #spans = new WeakMap<readonly WriteBatch[], readonly StableFieldTypesTimeRange[]>();
   readonly #measurements = new WeakMap<readonly WriteBatch[], readonly MeasurementInfo[]>();
 
-  constructor(options: SelectRunnerOptions) {
+  constructor(options: StandingSelectRunnerOptions) {
     this.#options = options;
     this.#tags = new TagCache(options.models.index);
   }
@@ -75,13 +78,13 @@ export class SelectRunner {
    */
   async *stored(
     statement: SelectStatement,
-    place: StatementDefaults,
+    defaults: DefaultDatabaseAndPolicy,
     options: Partial<Pick<SelectContext, "signal" | "wants" | "seamless">> = {},
   ): AsyncGenerator<SeriesChunk, undefined> {
     const opening = this.#open(options.signal);
     const { data, shards, release } = opening instanceof Promise ? await opening : opening;
     try {
-      yield* executeSelect(statement, { ...this.#context(data, place), shards, ...options });
+      yield* executeSelect(statement, { ...this.#context(data, defaults), shards, ...options });
     } finally {
       release();
     }
@@ -94,13 +97,13 @@ export class SelectRunner {
    */
   async reach(
     statement: SelectStatement,
-    place: StatementDefaults,
-    { seamless, groups }: { seamless: IncrementalTimeSpan; groups: readonly GroupNameAndTags[] },
-  ): Promise<AffectedWindows> {
+    defaults: DefaultDatabaseAndPolicy,
+    { seamless, groups }: { seamless: IncrementalSelectSpan; groups: readonly GroupNameAndTags[] },
+  ): Promise<WindowsAffectedByChange> {
     const { data, shards, release } = await this.#open();
     try {
       const span = { start: seamless.from, end: seamless.to };
-      const context = { ...this.#context(data, place), shards, seamless };
+      const context = { ...this.#context(data, defaults), shards, seamless };
       return await findAffectedWindows(statement, context, { span, groups });
     } finally {
       release();
@@ -110,27 +113,27 @@ export class SelectRunner {
   /** Returns the groups that the retracted points belonged to. */
   groupsOf(
     statement: SelectStatement,
-    place: StatementDefaults,
+    defaults: DefaultDatabaseAndPolicy,
     removals: readonly PointRemoval[],
   ): Promise<GroupNameAndTags[]> {
     const data = this.#batchData(removals.map(removalToBatch));
-    return listResultGroups(statement, this.#context(data, place));
+    return listResultGroups(statement, this.#context(data, defaults));
   }
 
   /** Returns warnings about likely mistakes in a statement, without running it. */
-  mistakes(statement: SelectStatement, place: StatementDefaults): readonly string[] {
-    return this.#withContext(place, (context) => findLikelyMistakes(statement, context));
+  mistakes(statement: SelectStatement, defaults: DefaultDatabaseAndPolicy): readonly string[] {
+    return this.#withContext(defaults, (context) => findLikelyMistakes(statement, context));
   }
 
   /** Plans a statement against the current schema. */
-  plan(statement: SelectStatement, place: StatementDefaults): SelectPlan {
-    return this.#withContext(place, (context) => planWithoutRunning(statement, context));
+  plan(statement: SelectStatement, defaults: DefaultDatabaseAndPolicy): SelectPlan {
+    return this.#withContext(defaults, (context) => planWithoutRunning(statement, context));
   }
 
-  #withContext<T>(place: StatementDefaults, use: (context: SelectContext) => T): T {
-    const data = openLocalSelectData({ ...this.#options, tags: this.#tags });
+  #withContext<T>(defaults: DefaultDatabaseAndPolicy, use: (context: SelectContext) => T): T {
+    const data = openLocalDataSource({ ...this.#options, tags: this.#tags });
     try {
-      return use(this.#context(data, place));
+      return use(this.#context(data, defaults));
     } finally {
       data.release();
     }
@@ -150,12 +153,12 @@ export class SelectRunner {
   /** Runs a SELECT without functions over only the points of these durable batches. */
   async *batches(
     statement: SelectStatement,
-    place: StatementDefaults,
+    defaults: DefaultDatabaseAndPolicy,
     batches: readonly WriteBatch[],
   ): AsyncGenerator<SeriesChunk> {
     const data = this.#dataOf(batches);
     for (const span of this.#spansOf(batches)) {
-      yield* executeSelect(statement, this.#context(restrictDataToTimeRange(data, span), place));
+      yield* executeSelect(statement, this.#context(restrictDataToTimeRange(data, span), defaults));
     }
   }
 
@@ -165,29 +168,32 @@ export class SelectRunner {
    */
   mayFind(
     condition: Expression | undefined,
-    reads: SourcePredicate,
+    reads: ReadsMeasurementPredicate,
     batches: readonly WriteBatch[],
   ): boolean {
     const data = this.#dataOf(batches);
     return this.#measurementsOf(batches, data).some((info) => {
       if (!reads(info.policyId, info.measurementId)) return false;
       const isField = (name: string): boolean => info.fields.some((field) => field.name === name);
-      return findSeries(condition, { data, info, isField }).length > 0;
+      return findCandidateSeries(condition, { data, info, isField }).length > 0;
     });
   }
 
-  #spansOf(batches: readonly WriteBatch[]): readonly UniformTypeTimeRange[] {
+  #spansOf(batches: readonly WriteBatch[]): readonly StableFieldTypesTimeRange[] {
     return getOrCreate(this.#spans, batches, () => {
       const { shard, models } = this.#options;
-      return splitAtTypeChanges(batches, { view: shard.tip, catalog: models.catalog });
+      return splitAtFieldTypeChanges(batches, { view: shard.tip, catalog: models.catalog });
     });
   }
 
-  #dataOf(batches: readonly WriteBatch[]): BatchSelectData {
+  #dataOf(batches: readonly WriteBatch[]): WriteBatchDataSource {
     return getOrCreate(this.#batches, batches, () => this.#batchData(batches));
   }
 
-  #measurementsOf(batches: readonly WriteBatch[], data: SelectData): readonly MeasurementInfo[] {
+  #measurementsOf(
+    batches: readonly WriteBatch[],
+    data: SelectDataSource,
+  ): readonly MeasurementInfo[] {
     const known = this.#measurements.get(batches);
     if (known !== undefined) return known;
     const { catalog } = this.#options.models;
@@ -204,7 +210,7 @@ export class SelectRunner {
    * Names and tags are read from the tip (the newest state) without a snapshot, because they do not
    * change for a durable write.
    */
-  #batchData(batches: readonly WriteBatch[]): BatchSelectData {
+  #batchData(batches: readonly WriteBatch[]): WriteBatchDataSource {
     const { shard, models } = this.#options;
     const { tip } = shard;
     const snapshot: Snapshot = {
@@ -213,11 +219,11 @@ export class SelectRunner {
       release: () => {},
     };
     const points = { scan: () => [], release: () => {} };
-    const stored = new StoredSelectData({ models, tags: this.#tags, snapshot, points });
-    return new BatchSelectData(stored, batches);
+    const stored = new StorageDataSource({ models, tags: this.#tags, snapshot, points });
+    return new WriteBatchDataSource(stored, batches);
   }
 
-  #context(data: SelectData, { database, policy }: StatementDefaults): SelectContext {
+  #context(data: SelectDataSource, { database, policy }: DefaultDatabaseAndPolicy): SelectContext {
     const { clock, random, queryMemory } = this.#options;
     return {
       ...createPacingContext(clock),

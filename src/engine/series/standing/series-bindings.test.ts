@@ -5,17 +5,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { definitionKind, DefinitionStore } from "../../../models/series/catalog/definitions.ts";
-import { SeriesBindings } from "./series-bindings.ts";
+import { SeriesBindingManager } from "./series-bindings.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 
-test("SeriesBindings writes only due events, each once", async () => {
+test("SeriesBindingManager writes only due events, each once", async () => {
   const events = await EventsShard.open({ partitions: 1, maxAttempts: 2 });
   const { shard, clock, model } = events;
   const kind = definitionKind.binding;
   const definitions = new DefinitionStore<StoredSeriesBinding>(kind, shard.tip);
   const warnings: string[] = [];
-  const open = (): SeriesBindings =>
-    new SeriesBindings({
+  const open = (): SeriesBindingManager =>
+    new SeriesBindingManager({
       model,
       definitions,
       plan: ({ content }) => ({ topic: content.text, measurement: "m", tags: [], fields: [] }),

@@ -11,8 +11,8 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BindingGroupConsumer } from "../../events/binding-runner.ts";
 import { seriesBindingGroupName } from "../../events/bound-groups.ts";
 import { eventToLineProtocol } from "./binding-point.ts";
-import type { BindingSpec } from "./binding-point.ts";
-import type { FeedTaskOptions } from "./feed-consumer.ts";
+import type { EventToPointMapping } from "./binding-point.ts";
+import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
 import { PointTimeAllocator } from "./point-times.ts";
 import type { EventTimeAndOffset } from "./point-times.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
@@ -28,17 +28,17 @@ const FULL_RETRY_MS = 10_000;
 const POSTPONE_MS = 1_000;
 
 /** The parsed definition of a binding. */
-export interface BindingPlan extends BindingSpec {
+export interface TopicToSeriesBinding extends EventToPointMapping {
   readonly topic: string;
 }
 
-export interface SeriesBindingsOptions extends Omit<
-  FeedTaskOptions<StoredSeriesBinding>,
+export interface SeriesBindingManagerOptions extends Omit<
+  WriteFeedTaskOptions<StoredSeriesBinding>,
   "shard" | "feed"
 > {
   readonly model: EventsModel;
   /** Parses a binding's statement. */
-  readonly plan: (binding: NamedDefinition<StoredSeriesBinding>) => BindingPlan;
+  readonly plan: (binding: NamedDefinition<StoredSeriesBinding>) => TopicToSeriesBinding;
   /** Writes lines with times in ns into the binding's target. Must not throw. */
   readonly write: (
     tx: Transaction,
@@ -51,12 +51,12 @@ export interface SeriesBindingsOptions extends Omit<
   readonly checkRoom: (binding: NamedDefinition<StoredSeriesBinding>) => void;
 }
 
-export class SeriesBindings {
-  readonly #options: SeriesBindingsOptions;
-  readonly #runner = new BindingRunner<BoundTopic>();
+export class SeriesBindingManager {
+  readonly #options: SeriesBindingManagerOptions;
+  readonly #runner = new BindingRunner<BindingConsumer>();
   #isClosed = false;
 
-  constructor(options: SeriesBindingsOptions) {
+  constructor(options: SeriesBindingManagerOptions) {
     this.#options = options;
     options.model.onTopicCreated.add(this.#resumeEnded);
   }
@@ -65,11 +65,11 @@ export class SeriesBindings {
   changed(): void {
     if (this.#isClosed) return;
     const { definitions, refusal } = this.#options;
-    const wanted = new Map<string, () => BoundTopic>();
+    const wanted = new Map<string, () => BindingConsumer>();
     for (const binding of definitions.list()) {
       if (refusal?.(binding) !== undefined) continue;
       const key = `${binding.databaseId} ${binding.name} ${binding.content.text}`;
-      wanted.set(key, () => new BoundTopic(this.#options, binding));
+      wanted.set(key, () => new BindingConsumer(this.#options, binding));
     }
     this.#runner.update(wanted);
   }
@@ -104,11 +104,11 @@ export class SeriesBindings {
 }
 
 /** Runs one binding as a member of its consumer group. */
-class BoundTopic {
-  readonly #options: SeriesBindingsOptions;
+class BindingConsumer {
+  readonly #options: SeriesBindingManagerOptions;
   readonly binding: NamedDefinition<StoredSeriesBinding>;
   problem: string | undefined;
-  readonly #plan: BindingPlan;
+  readonly #plan: TopicToSeriesBinding;
   readonly #times: PointTimeAllocator;
   #member: BindingGroupConsumer;
   /** Set while the database is full. The binding has left its group, so events stay queued. */
@@ -116,7 +116,7 @@ class BoundTopic {
   #hasEnded = false;
   #isStopped = false;
 
-  constructor(options: SeriesBindingsOptions, binding: NamedDefinition<StoredSeriesBinding>) {
+  constructor(options: SeriesBindingManagerOptions, binding: NamedDefinition<StoredSeriesBinding>) {
     this.#options = options;
     this.binding = binding;
     this.#plan = options.plan(binding);

@@ -54,7 +54,7 @@ test("streams find the tags of a series among many", async () => {
   await db.engine.close();
 });
 
-test("SeriesStreams refuses tokens that are not its own", async () => {
+test("QueryStreamManager refuses tokens that are not its own", async () => {
   const db = await openSeriesEngine();
   const { streams } = db.engine.seriesWork;
   for (const token of ["x", "-1", "999999"]) {

@@ -18,26 +18,35 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { withoutRowFilters, pointCountStatement, WindowFiller } from "./window-filler.ts";
+import {
+  withoutHavingLimitAndOrder,
+  buildPointCountSelect,
+  EmptyWindowFiller,
+} from "./window-filler.ts";
 import { streamQuery } from "./query-stream.ts";
-import type { StreamItem, StreamSource, StreamToken, StreamWindow } from "./query-stream.ts";
+import type {
+  QueryStreamItem,
+  QueryStreamSource,
+  StreamResumeToken,
+  StreamWindow,
+} from "./query-stream.ts";
 import { StreamLogRetention } from "./stream-log-retention.ts";
-import type { SelectRunner } from "./select-runner.ts";
-import type { SeriesFeed } from "../results/series-feed.ts";
+import type { StandingSelectRunner } from "./select-runner.ts";
+import type { SeriesWriteFeed } from "../results/series-feed.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
-import { LagWarnings } from "../results/task-report.ts";
+import { TaskLagLogger } from "../results/task-report.ts";
 import type { SeriesTaskReport } from "../results/task-report.ts";
 import {
   sourcesRetentionCutoff,
   sourcePolicyIds,
-  createSourcePredicate,
+  createReadsMeasurementPredicate,
 } from "../results/statement-sources.ts";
-import type { StatementDefaults } from "../results/statement-sources.ts";
+import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
 import { parseStreamStatement } from "./stream-statement.ts";
 import type { StreamStatement } from "./stream-statement.ts";
 
 /** The maximum number of open streams. */
-export const STREAMS_MAX = 10_000;
+export const OPEN_QUERY_STREAMS_MAX = 10_000;
 /** The maximum number of window results that are cached for one statement. */
 const SHARED_WINDOWS_MAX = 64;
 /** The maximum number of rows in a cached window result. */
@@ -45,7 +54,7 @@ const SHARED_ROWS_MAX = 1000;
 /** The interval at which the lag of open streams is checked. */
 const LAG_CHECK_MS = 15_000;
 
-export interface StreamRequest {
+export interface QueryStreamRequest {
   readonly text: string;
   readonly parameters?: QueryParameters;
   readonly database: string;
@@ -54,15 +63,15 @@ export interface StreamRequest {
   readonly token?: string;
 }
 
-export interface SeriesStreamsOptions {
+export interface QueryStreamManagerOptions {
   readonly shard: Pick<Shard, "durableIndex" | "holdLog">;
   readonly clock: Clock;
   readonly catalog: Catalog;
-  readonly feed: SeriesFeed;
-  readonly runner: SelectRunner;
+  readonly feed: SeriesWriteFeed;
+  readonly runner: StandingSelectRunner;
   /**
    * Called when a stream opens. Returns the log record after which the feed has all points (see
-   * FeedBypass.streamOpens()).
+   * WriteFeedBypassSwitch.streamOpens()).
    */
   readonly onOpen: () => number;
   readonly warn: (message: string) => void;
@@ -70,14 +79,14 @@ export interface SeriesStreamsOptions {
 
 /** The state that all streams with the same statement share. */
 interface SharedStatement {
-  readonly source: StreamSource;
+  readonly source: QueryStreamSource;
   /** Throws if a database or policy that the statement reads has been dropped. */
   readonly check: () => void;
-  readonly warnings: OpenedStream["warnings"];
+  readonly warnings: QueryStreamHandle["warnings"];
   streams: number;
 }
 
-export interface OpenedStream extends AsyncIterableIterator<StreamItem> {
+export interface QueryStreamHandle extends AsyncIterableIterator<QueryStreamItem> {
   /** Returns warnings about likely mistakes in a new stream, such as unknown names. */
   readonly warnings: () => readonly string[];
   /** The token from which a client can resume if it has not received any item yet. */
@@ -86,17 +95,17 @@ export interface OpenedStream extends AsyncIterableIterator<StreamItem> {
 
 type SharedRows = WeakMap<readonly WriteBatch[], Promise<readonly SeriesChunk[]>>;
 
-export class SeriesStreams {
-  readonly #options: SeriesStreamsOptions;
+export class QueryStreamManager {
+  readonly #options: QueryStreamManagerOptions;
   readonly #statements = new Map<string, SharedStatement>();
-  readonly #open = new Map<AsyncIterableIterator<StreamItem>, OpenStream>();
+  readonly #open = new Map<AsyncIterableIterator<QueryStreamItem>, OpenStream>();
   readonly #resume: StreamLogRetention;
   /** The lag warning state of each statement, by its title in messages. */
-  #lags = new Map<string, LagWarnings>();
+  #lags = new Map<string, TaskLagLogger>();
   #lagTimer: Timer | undefined;
   #isClosed = false;
 
-  constructor(options: SeriesStreamsOptions) {
+  constructor(options: QueryStreamManagerOptions) {
     this.#options = options;
     this.#resume = new StreamLogRetention(options.shard, options.clock);
   }
@@ -116,11 +125,14 @@ export class SeriesStreams {
    * Throws INVALID_ARGUMENT or NOT_FOUND for a bad request, and OVERLOADED if too many streams are
    * open.
    */
-  open(request: StreamRequest): OpenedStream {
+  open(request: QueryStreamRequest): QueryStreamHandle {
     const { feed, clock } = this.#options;
     if (this.#isClosed) throw new CronosError("UNAVAILABLE", "The database is closing");
-    if (this.#open.size >= STREAMS_MAX) {
-      throw new CronosError("OVERLOADED", `streams must be at most ${STREAMS_MAX} at once`);
+    if (this.#open.size >= OPEN_QUERY_STREAMS_MAX) {
+      throw new CronosError(
+        "OVERLOADED",
+        `streams must be at most ${OPEN_QUERY_STREAMS_MAX} at once`,
+      );
     }
     const token = request.token === undefined ? undefined : this.#readToken(request.token);
     const key = JSON.stringify([
@@ -151,7 +163,7 @@ export class SeriesStreams {
     const warnings = token === undefined ? shared.warnings : () => [];
     const startIndex = Math.max(this.#options.shard.durableIndex, completeAfter);
     const startToken = request.token ?? `${startIndex}-${BigInt(clock.now()) * 1_000_000n}`;
-    const stream: OpenedStream = Object.assign(iterator, { warnings, startToken });
+    const stream: QueryStreamHandle = Object.assign(iterator, { warnings, startToken });
     this.#open.set(stream, open);
     this.#resume.begin();
     this.#watchLags();
@@ -167,7 +179,7 @@ export class SeriesStreams {
       this.#lags = new Map();
       for (const { database, name, lagMs } of this.reports) {
         const title = `Stream ${JSON.stringify(name)} on ${database}`;
-        const lag = known.get(title) ?? new LagWarnings(title, warn);
+        const lag = known.get(title) ?? new TaskLagLogger(title, warn);
         this.#lags.set(title, lag);
         lag.check(lagMs);
       }
@@ -210,7 +222,7 @@ export class SeriesStreams {
     for (const stream of this.#open.keys()) void stream.return?.();
   }
 
-  #readToken(text: string): StreamToken {
+  #readToken(text: string): StreamResumeToken {
     const [, record, time] = /^(\d{1,15})(?:-(-?\d{1,19}))?$/.exec(text) ?? [];
     const index = record === undefined ? -1 : Number(record);
     if (index < 0 || index > this.#options.shard.durableIndex) {
@@ -221,35 +233,35 @@ export class SeriesStreams {
     return { index: logIndex(index), ...(time === undefined ? {} : { time: BigInt(time) }) };
   }
 
-  #statement(request: StreamRequest): Omit<SharedStatement, "streams"> {
+  #statement(request: QueryStreamRequest): Omit<SharedStatement, "streams"> {
     const { catalog, clock, runner } = this.#options;
     const now = BigInt(clock.now()) * 1_000_000n;
     const { text, parameters, database, policy = "" } = request;
     const query = parseStreamStatement(text, now, parameters);
-    const place = { database, policy };
-    const reads = createSourcePredicate(query.statement, place, catalog);
+    const defaults = { database, policy };
+    const reads = createReadsMeasurementPredicate(query.statement, defaults, catalog);
     const rows: SharedRows = new WeakMap();
-    const ofBatches = (batches: readonly WriteBatch[]): Promise<readonly SeriesChunk[]> => {
+    const selectFromBatches = (batches: readonly WriteBatch[]): Promise<readonly SeriesChunk[]> => {
       return getOrCreate(rows, batches, () => {
-        return collected(runner.batches(query.statement, place, batches));
+        return collected(runner.batches(query.statement, defaults, batches));
       });
     };
-    const windowed = query.isFilled ? withoutRowFilters(query.statement) : query.statement;
-    const ofWindow = this.#sharedWindows(query, (window) =>
-      runner.stored(restrictToTimeSpan(windowed, { from: window.start, to: window.end }), place),
+    const windowed = query.isFilled ? withoutHavingLimitAndOrder(query.statement) : query.statement;
+    const selectWindow = this.#sharedWindows(query, (window) =>
+      runner.stored(restrictToTimeSpan(windowed, { from: window.start, to: window.end }), defaults),
     );
     const { early } = query;
-    const policies = sourcePolicyIds(query.statement, place, catalog);
+    const policies = sourcePolicyIds(query.statement, defaults, catalog);
     const check = (): void => {
-      const found = sourcePolicyIds(query.statement, place, catalog);
+      const found = sourcePolicyIds(query.statement, defaults, catalog);
       // A different id means that the policy was dropped and recreated under the same name.
       if (found.some((id, at) => id !== policies[at])) throw databaseNotFound(database);
     };
-    const source: StreamSource = {
+    const source: QueryStreamSource = {
       reads,
       keptFrom: () => {
         const time = BigInt(clock.now()) * 1_000_000n;
-        return sourcesRetentionCutoff(query.statement, place, { catalog, now: time });
+        return sourcesRetentionCutoff(query.statement, defaults, { catalog, now: time });
       },
       mayHave: (batches) => {
         try {
@@ -260,29 +272,32 @@ export class SeriesStreams {
         }
       },
       windowOf: query.windowOf,
-      selectFrom: (batches) => each(ofBatches(batches)),
-      selectWindow: ofWindow,
-      ...(query.isFilled && { fill: () => this.#filledWindows(query.statement, place) }),
+      selectFrom: (batches) => each(selectFromBatches(batches)),
+      selectWindow: selectWindow,
+      ...(query.isFilled && { fill: () => this.#filledWindows(query.statement, defaults) }),
     };
-    return { source, check, warnings: () => runner.mistakes(query.statement, place) };
+    return { source, check, warnings: () => runner.mistakes(query.statement, defaults) };
   }
 
-  #filledWindows(statement: SelectStatement, place: StatementDefaults): WindowFiller {
+  #filledWindows(
+    statement: SelectStatement,
+    defaults: DefaultDatabaseAndPolicy,
+  ): EmptyWindowFiller {
     const { runner } = this.#options;
-    return new WindowFiller({
+    return new EmptyWindowFiller({
       isLinear: statement.fill?.mode === "linear",
       select: (span) =>
-        runner.stored(restrictToTimeSpan(withoutRowFilters(statement), span), place),
+        runner.stored(restrictToTimeSpan(withoutHavingLimitAndOrder(statement), span), defaults),
       count: (span, partNs) =>
-        runner.stored(restrictToTimeSpan(pointCountStatement(statement, partNs), span), place),
-      ...(statement.having && { plan: () => runner.plan(statement, place) }),
+        runner.stored(restrictToTimeSpan(buildPointCountSelect(statement, partNs), span), defaults),
+      ...(statement.having && { plan: () => runner.plan(statement, defaults) }),
     });
   }
 
   #sharedWindows(
     { windowOf }: StreamStatement,
     select: (window: StreamWindow) => AsyncIterable<SeriesChunk>,
-  ): StreamSource["selectWindow"] {
+  ): QueryStreamSource["selectWindow"] {
     if (windowOf === undefined) return select;
     const { shard } = this.#options;
     const kept = new Map<string, readonly SeriesChunk[]>();
@@ -321,7 +336,7 @@ async function* each<T>(values: Promise<readonly T[]>): AsyncGenerator<T, undefi
 }
 
 interface OpenStream {
-  readonly request: StreamRequest;
+  readonly request: QueryStreamRequest;
   readonly check: () => void;
   readonly now: () => number;
   /** The Unix ms since which the client has been processing its current item. */

@@ -6,7 +6,7 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { SelectStatement, StatementOf } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
-import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
+import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import type {
   NamedDefinition,
@@ -18,36 +18,36 @@ import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { EngineStats } from "../../common/metrics.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesTaskKind, SeriesTaskPermissions } from "../results/task-owners.ts";
-import type { FeedTaskOptions } from "./feed-consumer.ts";
-import type { SelectRunnerOptions } from "./select-runner.ts";
-import { SeriesBindings } from "./series-bindings.ts";
-import type { BindingPlan } from "./series-bindings.ts";
-import { CopyingQueryRunner } from "./copying-query-runner.ts";
+import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
+import type { StandingSelectRunnerOptions } from "./select-runner.ts";
+import { SeriesBindingManager } from "./series-bindings.ts";
+import type { TopicToSeriesBinding } from "./series-bindings.ts";
+import { PointCopyQueryRunner } from "./copying-query-runner.ts";
 import { planContinuousQuery } from "./continuous-plan.ts";
 import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { planCopyingQuery } from "./copy-plan.ts";
-import { findTargetPoints, removeTargetPoints } from "./remove-points.ts";
-import { SelectRunner } from "./select-runner.ts";
-import { SeriesFeed } from "../results/series-feed.ts";
+import { planPointCopyQuery } from "./copy-plan.ts";
+import { findIntoTargetPoints, deleteIntoTargetPoints } from "./remove-points.ts";
+import { StandingSelectRunner } from "./select-runner.ts";
+import { SeriesWriteFeed } from "../results/series-feed.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
-import { SeriesStreams } from "./series-streams.ts";
+import { QueryStreamManager } from "./series-streams.ts";
 import { createSubscriptionFilter } from "./subscription-filter.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
-import type { SendPoints } from "./subscription-sender.ts";
+import type { PointSender } from "./subscription-sender.ts";
 import type {
-  FormatDefinitionName,
+  SeriesTaskNameFormatter,
   SeriesTaskReport,
   SeriesTaskStatus,
 } from "../results/task-report.ts";
-import { measurementsIn } from "../results/statement-sources.ts";
-import { SeriesTaskOwners } from "../results/task-owners.ts";
+import { measurementsInSources } from "../results/statement-sources.ts";
+import { SeriesTaskOwnerChecker } from "../results/task-owners.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
-import { FeedBypass } from "./feed-bypass.ts";
+import { WriteFeedBypassSwitch } from "./feed-bypass.ts";
 
-export interface SeriesTasksOptions extends SelectRunnerOptions {
+export interface SeriesTaskManagerOptions extends StandingSelectRunnerOptions {
   readonly writes: SeriesWriteService;
   /** Throws LIMIT_EXCEEDED if the database has used up its storage quota. */
   readonly checkRoom: (database: string) => void;
@@ -56,48 +56,53 @@ export interface SeriesTasksOptions extends SelectRunnerOptions {
    * Sends the points of subscriptions. If it is undefined, subscriptions wait until the database is
    * opened with a sender.
    */
-  readonly sendPoints: SendPoints | undefined;
+  readonly sendPoints: PointSender | undefined;
   readonly rights: SeriesTaskPermissions;
   readonly warn: (message: string) => void;
 }
 
-export class SeriesTasks {
-  readonly streams: SeriesStreams;
-  readonly users: SeriesTaskOwners;
-  readonly bypass: FeedBypass;
-  readonly #options: SeriesTasksOptions;
-  readonly #feed: SeriesFeed;
-  readonly #runner: SelectRunner;
+export class SeriesTaskManager {
+  readonly streams: QueryStreamManager;
+  readonly users: SeriesTaskOwnerChecker;
+  readonly bypass: WriteFeedBypassSwitch;
+  readonly #options: SeriesTaskManagerOptions;
+  readonly #feed: SeriesWriteFeed;
+  readonly #runner: StandingSelectRunner;
   readonly #continuous: ContinuousQueryRunner;
-  readonly #copier: CopyingQueryRunner;
+  readonly #copier: PointCopyQueryRunner;
   readonly #subscriptions: SubscriptionSender | undefined;
-  readonly #bindings: SeriesBindings;
+  readonly #bindings: SeriesBindingManager;
   /** The cached plans of continuous queries, by database and statement text. */
   readonly #plans = new Map<string, ContinuousQueryPlan>();
   /** The cached SELECT statements of all continuous queries. */
   #selects: readonly SelectStatement[] | undefined;
   #unwatchPermissions: (() => void) | undefined;
 
-  constructor(options: SeriesTasksOptions) {
+  constructor(options: SeriesTaskManagerOptions) {
     this.#options = options;
     const { shard, clock, models, warn } = options;
-    const isSpread = (): boolean => models.points.isSpread;
-    const feed = new SeriesFeed(shard, isSpread);
-    const runner = new SelectRunner(options);
-    this.users = new SeriesTaskOwners(options);
+    const isSharded = (): boolean => models.points.isSpread;
+    const feed = new SeriesWriteFeed(shard, isSharded);
+    const runner = new StandingSelectRunner(options);
+    this.users = new SeriesTaskOwnerChecker(options);
     this.#feed = feed;
     this.#runner = runner;
     const { catalog } = models;
-    this.bypass = new FeedBypass({ shard, clock, isSpread, isRead: (id) => this.#isRead(id) });
+    this.bypass = new WriteFeedBypassSwitch({
+      shard,
+      clock,
+      isSpread: isSharded,
+      isRead: (id) => this.#hasFeedReader(id),
+    });
     const onOpen = (): number => this.bypass.streamOpens();
-    this.streams = new SeriesStreams({ shard, clock, catalog, feed, runner, onOpen, warn });
+    this.streams = new QueryStreamManager({ shard, clock, catalog, feed, runner, onOpen, warn });
     this.#continuous = new ContinuousQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
       plan: (databaseId, text) => this.#continuousPlan(databaseId, text),
     });
-    this.#copier = new CopyingQueryRunner({
+    this.#copier = new PointCopyQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
-      plan: (text) => planCopyingQuery(text, this.#parts()),
+      plan: (text) => planPointCopyQuery(text, this.#queryDependencies()),
     });
     this.#subscriptions = this.#openSubscriptions();
     options.writes.watch((lines, at) => this.#subscriptions?.written(lines, at));
@@ -178,7 +183,7 @@ export class SeriesTasks {
       throw seriesError("NOT_FOUND", `continuous query not found: ${name}`);
     }
     const now = this.#now();
-    const { range, rest } = splitCondition(condition, { now, zone: undefined });
+    const { range, rest } = extractTimeRange(condition, { now, zone: undefined });
     if (rest !== undefined) throw new QueryError("RUN CONTINUOUS QUERY takes only time conditions");
     let span: TimeSpan | undefined;
     if (condition !== undefined) {
@@ -206,7 +211,7 @@ export class SeriesTasks {
   }
 
   /** Returns true if any task reads the feed for the database that this policy belongs to. */
-  #isRead(policyId: number): boolean {
+  #hasFeedReader(policyId: number): boolean {
     if (this.streams.needFeed) return true;
     const { catalog, continuousQueries, subscriptions } = this.#options.models;
     const hasIt = ({ policies }: SeriesDatabase): boolean => {
@@ -217,7 +222,7 @@ export class SeriesTasks {
     const { id, name } = database;
     if (subscriptions.list(id).length + continuousQueries.list(id).length > 0) return true;
     return this.#continuousSelects().some(({ sources }) => {
-      return measurementsIn(sources).some((source) => source.database === name);
+      return measurementsInSources(sources).some((source) => source.database === name);
     });
   }
 
@@ -227,10 +232,12 @@ export class SeriesTasks {
 
   #continuousPlan(databaseId: number, text: string): ContinuousQueryPlan {
     const key = `${databaseId} ${text}`;
-    return getOrCreate(this.#plans, key, () => planContinuousQuery(text, this.#parts()));
+    return getOrCreate(this.#plans, key, () =>
+      planContinuousQuery(text, this.#queryDependencies()),
+    );
   }
 
-  #parts(): ContinuousQueryDependencies {
+  #queryDependencies(): ContinuousQueryDependencies {
     const { models, writes, checkRoom } = this.#options;
     return {
       catalog: models.catalog,
@@ -239,8 +246,8 @@ export class SeriesTasks {
         checkRoom(request.database);
         return writes.write(request);
       },
-      find: (points) => findTargetPoints(points, this.#options),
-      remove: (points) => removeTargetPoints(points, this.#options),
+      find: (points) => findIntoTargetPoints(points, this.#options),
+      remove: (points) => deleteIntoTargetPoints(points, this.#options),
       now: () => this.#now(),
       queries: () => this.#continuousSelects(),
     };
@@ -257,7 +264,7 @@ export class SeriesTasks {
   #optionsOf<T extends object>(
     kind: SeriesTaskKind,
     definitions: DefinitionStore<T>,
-  ): FeedTaskOptions<T> {
+  ): WriteFeedTaskOptions<T> {
     return {
       ...this.#options,
       feed: this.#feed,
@@ -285,9 +292,9 @@ export class SeriesTasks {
     });
   }
 
-  #openBindings(): SeriesBindings {
+  #openBindings(): SeriesBindingManager {
     const { events, models, checkRoom } = this.#options;
-    return new SeriesBindings({
+    return new SeriesBindingManager({
       ...this.#optionsOf("binding", models.bindings),
       model: events,
       plan: bindingPlan,
@@ -315,7 +322,7 @@ export class SeriesTasks {
     if (message !== undefined) warn(`Binding ${this.#displayName(binding)}: ${message}`);
   }
 
-  #displayName({ databaseId, name }: Parameters<FormatDefinitionName>[0]): string {
+  #displayName({ databaseId, name }: Parameters<SeriesTaskNameFormatter>[0]): string {
     const { databases } = this.#options.models.catalog;
     // Allow for a missing database: it may be dropped while one of its tasks is still stopping.
     const database = databases.find(({ id }) => id === databaseId)?.name;
@@ -331,7 +338,7 @@ export class SeriesTasks {
 
 function bindingPlan({
   content,
-}: NamedDefinition<StoredSeriesBinding>): BindingPlan & { policy: string } {
+}: NamedDefinition<StoredSeriesBinding>): TopicToSeriesBinding & { policy: string } {
   const [statement] = parseQuery(content.text);
   if (statement?.kind !== "create binding") {
     throw new QueryError("row of a binding has no such statement");

@@ -13,10 +13,10 @@
 import type { SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts";
-import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
-import { windowOf } from "../../../influxql/select/compile/windows.ts";
+import { compileGroupByInterval } from "../../../influxql/select/compile/compile-interval.ts";
+import { windowContaining } from "../../../influxql/select/compile/windows.ts";
 import { targetMeasurementName, writeSelectInto } from "../results/into.ts";
-import type { StatementDefaults } from "../results/statement-sources.ts";
+import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import { enclosingTimeSpan } from "./continuous-schedule.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -33,7 +33,7 @@ interface CandidateSeries extends GroupNameAndTags {
 }
 
 /** Collects the target points that may have to be deleted. */
-export class StaleCopyCandidates {
+export class StaleCopiedPointCollector {
   readonly #target: IntoTarget;
   /** The candidates by seriesMapKey(), under the target's measurement names. */
   readonly #series = new Map<string, CandidateSeries>();
@@ -69,7 +69,7 @@ export class StaleCopyCandidates {
     {
       place,
       parts,
-    }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryDependencies },
+    }: { readonly place: DefaultDatabaseAndPolicy; readonly parts: ContinuousQueryDependencies },
   ): Promise<string | undefined> {
     await this.#keepStored(parts);
     if (this.#series.size === 0) return undefined;
@@ -111,7 +111,7 @@ export class StaleCopyCandidates {
     {
       place,
       parts,
-    }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryDependencies },
+    }: { readonly place: DefaultDatabaseAndPolicy; readonly parts: ContinuousQueryDependencies },
   ): AsyncGenerator<SeriesChunk> {
     const { into = this.#target } = select;
     const wants = (group: GroupNameAndTags): boolean => this.#timesOf(group, into) !== undefined;
@@ -147,7 +147,10 @@ function windowsAround(
   span: TimeSpan,
   parts: ContinuousQueryDependencies,
 ): TimeSpan {
-  const interval = compileInterval(select, parts.now());
+  const interval = compileGroupByInterval(select, parts.now());
   if (interval === undefined) return span;
-  return { from: windowOf(interval, span.from).start, to: windowOf(interval, span.to - 1n).end };
+  return {
+    from: windowContaining(interval, span.from).start,
+    to: windowContaining(interval, span.to - 1n).end,
+  };
 }

@@ -11,9 +11,13 @@
 import type { IntoTarget } from "../../../influxql/ast.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
 import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts";
-import { measurementNamed, buildSelectAll } from "../../../influxql/select-all.ts";
-import { chunkToTargetLines, targetMeasurementName, tagsOfRow } from "../results/into.ts";
-import type { StatementDefaults } from "../results/statement-sources.ts";
+import { buildMeasurementSource, buildSelectAll } from "../../../influxql/select-all.ts";
+import {
+  chunkToIntoLineProtocol,
+  targetMeasurementName,
+  targetTagsOfRow,
+} from "../results/into.ts";
+import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
 import type { ContinuousQueryDependencies, SeriesTimestamps } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
@@ -21,13 +25,13 @@ import { restrictToTimeSpan } from "./statement-span.ts";
 const noTags: ReadonlySet<string> = new Set();
 
 /** A series of the target that may have results. */
-export interface TargetSeries extends GroupNameAndTags {
+export interface IntoTargetSeries extends GroupNameAndTags {
   /** The timestamps to check. If omitted, all are checked. */
   readonly times?: ReadonlySet<bigint>;
 }
 
 interface RemovalContext {
-  readonly place: StatementDefaults;
+  readonly place: DefaultDatabaseAndPolicy;
   /** Returns true if the query can write a point with this timestamp. */
   readonly isOwnTime: (time: bigint) => boolean;
   readonly parts: Pick<ContinuousQueryDependencies, "write" | "remove"> & {
@@ -68,10 +72,10 @@ export class StaleResultRemover {
   keep(chunk: SeriesChunk, target = this.#target): void {
     const name = targetMeasurementName(chunk, target);
     const tagColumns = this.#tagColumns;
-    const ofAll = tagColumns.size === 0 ? seriesMapKey(name, chunk.tags) : undefined;
+    const sharedKey = tagColumns.size === 0 ? seriesMapKey(name, chunk.tags) : undefined;
     for (const row of chunk.rows) {
       const [time, ...values] = row;
-      const series = ofAll ?? seriesMapKey(name, tagsOfRow(chunk, row, tagColumns));
+      const series = sharedKey ?? seriesMapKey(name, targetTagsOfRow(chunk, row, tagColumns));
       for (const [at, value] of values.entries()) {
         if (value !== null) this.#values.add(`${series} ${time} ${chunk.columns[at + 1]}`);
       }
@@ -79,13 +83,13 @@ export class StaleResultRemover {
   }
 
   async removeStale(
-    owners: readonly TargetSeries[],
+    owners: readonly IntoTargetSeries[],
     span: TimeSpan,
     { place, isOwnTime, parts }: RemovalContext,
   ): Promise<void> {
     const { database, policy } = this.#target;
     const known = new Map(owners.map((owner) => [seriesMapKey(owner.name, owner.tags), owner]));
-    const ownerOf = ({ name, tags }: GroupNameAndTags): TargetSeries | undefined => {
+    const ownerOf = ({ name, tags }: GroupNameAndTags): IntoTargetSeries | undefined => {
       const group = tags.filter(
         ([key]) => key !== histogramBinColumn || !this.#tagColumns.has(key),
       );
@@ -97,7 +101,7 @@ export class StaleResultRemover {
       const kept: string[] = [];
       const target = { database, policy, name, isSameName: false };
       const stored = restrictToTimeSpan(
-        buildSelectAll([measurementNamed(name, database, policy)]),
+        buildSelectAll([buildMeasurementSource(name, database, policy)]),
         span,
       );
       for await (const chunk of parts.runner.stored(stored, place, { wants })) {
@@ -114,7 +118,7 @@ export class StaleResultRemover {
           if (rest.every((value, at) => value === row[at])) continue;
           if (!stale.has(key)) stale.set(key, { tags: chunk.tags, times: new Set() });
           stale.get(key)?.times.add(time);
-          kept.push(...chunkToTargetLines({ ...chunk, rows: [rest] }, target, noTags));
+          kept.push(...chunkToIntoLineProtocol({ ...chunk, rows: [rest] }, target, noTags));
         }
       }
       if (stale.size === 0) continue;

@@ -1,24 +1,24 @@
 /** Determines the names of the fields that a SELECT reads and writes. */
 import type { Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
-import { anyExpression, childExpressions } from "../../../influxql/walk.ts";
-import { measurementsIn } from "../results/statement-sources.ts";
-import type { StatementDefaults } from "../results/statement-sources.ts";
+import { someSubexpression, childExpressions } from "../../../influxql/walk.ts";
+import { measurementsInSources } from "../results/statement-sources.ts";
+import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 
 interface SchemaContext {
-  readonly place: StatementDefaults;
+  readonly place: DefaultDatabaseAndPolicy;
   readonly parts: Pick<ContinuousQueryDependencies, "catalog" | "runner">;
 }
 
 /** A set of field names, or undefined if any name is possible. */
-export type FieldNames = ReadonlySet<string> | undefined;
+export type FieldNamesOrAny = ReadonlySet<string> | undefined;
 
 /**
  * Returns the names that a SELECT reads. They may include tags, which is harmless because no field
  * shares the name of a tag that is read.
  */
-export function fieldNamesReadBy(select: SelectStatement): FieldNames {
+export function fieldNamesReadBy(select: SelectStatement): FieldNamesOrAny {
   const names = new Set<string>();
   return addFieldsRead(select, names) ? names : undefined;
 }
@@ -26,8 +26,8 @@ export function fieldNamesReadBy(select: SelectStatement): FieldNames {
 /**
  * Returns the columns that INTO writes, or undefined if the statement has a wildcard or a pattern.
  */
-export function fieldNamesWrittenBy({ fields }: SelectStatement): FieldNames {
-  if (fields.some(({ expression }) => anyExpression(expression, isPattern))) return undefined;
+export function fieldNamesWrittenBy({ fields }: SelectStatement): FieldNamesOrAny {
+  if (fields.some(({ expression }) => someSubexpression(expression, isPattern))) return undefined;
   return new Set(columnNames(fields));
 }
 
@@ -45,7 +45,7 @@ export function sourceFieldPredicate(
   { place, parts: { catalog } }: SchemaContext,
 ): (field: string) => boolean {
   return (field) => {
-    return measurementsIn(sources).some(({ database, name, regex }) => {
+    return measurementsInSources(sources).some(({ database, name, regex }) => {
       const found = catalog.database(database === "" ? place.database : database);
       if (found === undefined) return false;
       const all = regex ? [...catalog.measurements(found)] : [catalog.measurement(found, name)];
@@ -54,7 +54,7 @@ export function sourceFieldPredicate(
   };
 }
 
-export function fieldNamesMayOverlap(a: FieldNames, b: FieldNames): boolean {
+export function fieldNamesMayOverlap(a: FieldNamesOrAny, b: FieldNamesOrAny): boolean {
   if (a === undefined || b === undefined) return true;
   for (const name of a) if (b.has(name)) return true;
   return false;
@@ -67,7 +67,7 @@ export function fieldNamesMayOverlap(a: FieldNames, b: FieldNames): boolean {
 function addFieldsRead(select: SelectStatement, names: Set<string>): boolean {
   const { fields, condition, sources } = select;
   for (const { expression } of fields) {
-    if (anyExpression(expression, isPattern)) return false;
+    if (someSubexpression(expression, isPattern)) return false;
     addNames(expression, names);
   }
   if (condition !== undefined) addNames(condition, names);

@@ -7,8 +7,8 @@ import type { QueryParameters } from "../../../influxql/bind-parameters.ts";
 import { compileSelect } from "../../../influxql/select/compile/compile.ts";
 import type { CompiledSelect } from "../../../influxql/select/compile/compile.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
-import { windowOf } from "../../../influxql/select/compile/windows.ts";
-import { anyExpression, childExpressions } from "../../../influxql/walk.ts";
+import { windowContaining } from "../../../influxql/select/compile/windows.ts";
+import { someSubexpression, childExpressions } from "../../../influxql/walk.ts";
 import type { StreamWindow } from "./query-stream.ts";
 
 export interface StreamStatement {
@@ -55,8 +55,8 @@ export function parseStreamStatement(
   // Without an explicit fill(), only groups with points get rows.
   const saysFill = statement.fill !== undefined && statement.fill.mode !== "none";
   const isFilled = saysFill && !compiled.fields.some(({ expression }) => hasRows(expression));
-  const ofTime = (time: bigint): StreamWindow => windowOf(interval, time);
-  return { statement, windowOf: ofTime, isFilled, early: undefined };
+  const windowAt = (time: bigint): StreamWindow => windowContaining(interval, time);
+  return { statement, windowOf: windowAt, isFilled, early: undefined };
 }
 
 /**
@@ -79,7 +79,7 @@ function isRawThroughout({ isRaw, subqueries }: CompiledSelect): boolean {
  * Rejects functions that span several windows, because a stream computes each window separately.
  */
 function checkWindows(expression: Expression): void {
-  anyExpression(expression, (part) => {
+  someSubexpression(expression, (part) => {
     if (part.kind !== "call" || isMathFunction(part.name)) return false;
     if (part.args.some((arg) => arg.kind === "call" && isAggregate(arg))) {
       throw new QueryError(`${part.name}() spans several windows: a stream cannot compute it`);

@@ -4,19 +4,19 @@
  */
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
-import { measurementNamed, buildSelectAll } from "../../../influxql/select-all.ts";
+import { buildMeasurementSource, buildSelectAll } from "../../../influxql/select-all.ts";
 import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import { policyNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import type { SelectRunner } from "./select-runner.ts";
+import type { StandingSelectRunner } from "./select-runner.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
 import type { SubscriptionFilter } from "./subscription-sender.ts";
 
 export interface SubscriptionFilterDependencies {
   readonly catalog: Catalog;
   readonly database: SeriesDatabase;
-  readonly runner: Pick<SelectRunner, "batches">;
+  readonly runner: Pick<StandingSelectRunner, "batches">;
 }
 
 /** Throws NOT_FOUND if the subscription's policy was dropped. */
@@ -27,7 +27,7 @@ export function createSubscriptionFilter(
   const policy = catalog.policy(database, content.policy);
   if (policy === undefined) throw policyNotFound(content.policy);
   const condition = content.condition === undefined ? undefined : parseCondition(content.condition);
-  const place = { database: database.name, policy: policy.name };
+  const defaults = { database: database.name, policy: policy.name };
   return async function* filter(all): AsyncGenerator<SeriesChunk, undefined> {
     const batches = all.filter(({ policyId }) => policyId === policy.id);
     for (const id of measurementsOf(batches)) {
@@ -36,8 +36,8 @@ export function createSubscriptionFilter(
       // Query each measurement separately, because a field name may have different types in
       // different measurements.
       yield* runner.batches(
-        { ...buildSelectAll([measurementNamed(name)]), condition },
-        place,
+        { ...buildSelectAll([buildMeasurementSource(name)]), condition },
+        defaults,
         batches,
       );
     }

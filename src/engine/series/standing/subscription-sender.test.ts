@@ -7,7 +7,7 @@ import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { definitionKind, DefinitionStore } from "../../../models/series/catalog/definitions.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import { SeriesFeed } from "../results/series-feed.ts";
+import { SeriesWriteFeed } from "../results/series-feed.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
 
@@ -30,7 +30,7 @@ class Fixture {
       shard,
       clock,
       random: new SeededRandom(1),
-      feed: new SeriesFeed(shard),
+      feed: new SeriesWriteFeed(shard),
       definitions: this.#definitions,
       filter: () =>
         async function* (batches) {

@@ -21,13 +21,13 @@ import { BindingRunner } from "../../events/binding-runner.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
 import { chunkToLineProtocol } from "../results/line-format.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
-import type { FeedTaskOptions } from "./feed-consumer.ts";
-import { FeedConsumer } from "./feed-consumer.ts";
+import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
+import { WriteFeedConsumer } from "./feed-consumer.ts";
 import {
-  ReturningLineDetector,
-  LOOP_CLEARED_AFTER_MS,
-  LoopProbes,
-  LOOP_PROBE_INTERVAL_MS,
+  EchoedWriteDetector,
+  SUBSCRIPTION_LOOP_EXPIRY_MS,
+  SubscriptionLoopDetector,
+  SUBSCRIPTION_LOOP_PROBE_MS,
 } from "./loop-probes.ts";
 import type { LoopProbeLocation } from "./loop-probes.ts";
 
@@ -43,12 +43,12 @@ export type SubscriptionFilter = (batches: readonly WriteBatch[]) => AsyncIterab
  * Sends points to a "udp://…" or "http://…" destination. Rejects if the destination does not accept
  * them.
  */
-export type SendPoints = (
+export type PointSender = (
   destination: string,
   points: { readonly database: string; readonly policy: string; readonly lines: string },
 ) => Promise<void>;
 
-export interface SubscriptionOptions extends FeedTaskOptions<StoredSubscription> {
+export interface SubscriptionOptions extends WriteFeedTaskOptions<StoredSubscription> {
   readonly random: Random;
   /** Creates the filter that selects a subscription's points and groups them by all tags. */
   readonly filter: (subscription: NamedDefinition<StoredSubscription>) => SubscriptionFilter;
@@ -63,12 +63,12 @@ export interface SubscriptionOptions extends FeedTaskOptions<StoredSubscription>
 export class SubscriptionSender {
   readonly #options: SubscriptionOptions;
   readonly #senders = new BindingRunner<DestinationSender>();
-  readonly #probes: LoopProbes;
+  readonly #probes: SubscriptionLoopDetector;
   #isClosed = false;
 
   constructor(options: SubscriptionOptions) {
     this.#options = options;
-    this.#probes = new LoopProbes(options.random);
+    this.#probes = new SubscriptionLoopDetector(options.random);
   }
 
   /**
@@ -117,7 +117,7 @@ export class SubscriptionSender {
 }
 
 interface SenderOptions extends SubscriptionOptions {
-  readonly probes: LoopProbes;
+  readonly probes: SubscriptionLoopDetector;
 }
 
 /**
@@ -128,14 +128,14 @@ interface ProbeTimes {
   back: number;
 }
 
-class DestinationSender extends FeedConsumer<StoredSubscription> {
+class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
   readonly #options: SenderOptions;
   readonly #destinations: readonly string[];
   /** A counter that selects the next destination to try. */
   #next = 0;
   /** The probe times of each destination. */
   readonly #probed = new Map<string, ProbeTimes>();
-  #passingOn = 0;
+  #forwarding = 0;
 
   constructor(
     options: SenderOptions,
@@ -157,9 +157,9 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
   forwardProbe(probe: string, { databaseId, policy }: LoopProbeLocation): void {
     const { content } = this.definition;
     if (databaseId !== this.definition.databaseId || policy !== content.policy) return;
-    if (content.condition !== undefined || this.#passingOn >= FORWARDED_PROBES_MAX) return;
-    this.#passingOn++;
-    void this.#sendProbe(this.#destination, probe).then(() => this.#passingOn--);
+    if (content.condition !== undefined || this.#forwarding >= FORWARDED_PROBES_MAX) return;
+    this.#forwarding++;
+    void this.#sendProbe(this.#destination, probe).then(() => this.#forwarding--);
   }
 
   get #destination(): string {
@@ -173,7 +173,7 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
 
   async #run(): Promise<void> {
     const { filter, shown, warn, shard, clock } = this.#options;
-    const echoes = new ReturningLineDetector(clock);
+    const echoes = new EchoedWriteDetector(clock);
     const title = `Subscription ${shown(this.definition)}`;
     try {
       const select = filter(this.definition);
@@ -220,20 +220,20 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
 
   #isLoop(destination: string): boolean {
     const back = this.#probed.get(destination)?.back ?? -Infinity;
-    return this.#options.clock.monotonic() - back < LOOP_CLEARED_AFTER_MS;
+    return this.#options.clock.monotonic() - back < SUBSCRIPTION_LOOP_EXPIRY_MS;
   }
 
   async #probe(destination: string): Promise<void> {
     const { clock, probes } = this.#options;
     const times = this.#probed.get(destination) ?? { sent: -Infinity, back: -Infinity };
     this.#probed.set(destination, times);
-    if (clock.monotonic() - times.sent < LOOP_PROBE_INTERVAL_MS) return;
+    if (clock.monotonic() - times.sent < SUBSCRIPTION_LOOP_PROBE_MS) return;
     times.sent = clock.monotonic();
     const { databaseId, content } = this.definition;
-    const place = { databaseId, policy: content.policy };
+    const location = { databaseId, policy: content.policy };
     await this.#sendProbe(
       destination,
-      probes.make(place, () => (times.back = clock.monotonic())),
+      probes.make(location, () => (times.back = clock.monotonic())),
     );
   }
 

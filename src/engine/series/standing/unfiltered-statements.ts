@@ -5,14 +5,14 @@
 import type { BinaryOperator, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
-import { windowDependenciesOf } from "../../../influxql/window-dependencies.ts";
+import { crossWindowDependenceOf } from "../../../influxql/window-dependencies.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
-import { tagColumnsOf } from "../results/into.ts";
+import { someSubexpression } from "../../../influxql/walk.ts";
+import { columnsWrittenAsTags } from "../results/into.ts";
 
 type IsField = (name: string) => boolean;
 
-export interface UnfilteredStatements {
+export interface SelectsWithoutFieldConditions {
   /** A statement that returns one row for each group that has points. */
   readonly groups: SelectStatement;
   /** A statement that returns one row for each point. */
@@ -29,10 +29,10 @@ const wildcard: Expression = { kind: "wildcard", type: undefined };
 export function withoutFieldConditions(
   select: SelectStatement,
   isField: IsField,
-): UnfilteredStatements {
+): SelectsWithoutFieldConditions {
   const all = stripFieldConditions(select, isField);
   const count: Expression = { kind: "call", name: "count", args: [wildcard] };
-  const tags = [...tagColumnsOf(select)].flatMap((name): Expression[] => {
+  const tags = [...columnsWrittenAsTags(select)].flatMap((name): Expression[] => {
     return name === histogramBinColumn ? [] : [{ kind: "reference", name, cast: undefined }];
   });
   const points = pointsOf(all.statement);
@@ -71,8 +71,8 @@ function stripFieldConditions(select: SelectStatement, isField: IsField): Stripp
   });
   const { condition } = select;
   const isValue: IsField = (name) => isField(name) || inner.includes(name);
-  const rest = condition && onTags(condition, isValue);
-  const drops = select.fields.some(({ expression }) => anyExpression(expression, dropsValues));
+  const rest = condition && tagOnlyCondition(condition, isValue);
+  const drops = select.fields.some(({ expression }) => someSubexpression(expression, dropsValues));
   let isSame = rest === condition && select.having === undefined && !drops;
   const sources = select.sources.map((source): Source => {
     if (source.kind !== "subquery") return source;
@@ -80,7 +80,7 @@ function stripFieldConditions(select: SelectStatement, isField: IsField): Stripp
     isSame &&= part.isSame;
     // Functions such as difference() may return no row for a span that has points, so select the
     // points instead.
-    const hasSeams = windowDependenciesOf(source.statement) !== undefined;
+    const hasSeams = crossWindowDependenceOf(source.statement) !== undefined;
     return { ...source, statement: hasSeams ? pointsOf(part.statement) : part.statement };
   });
   return { statement: { ...select, sources, condition: rest, having: undefined }, isSame };
@@ -90,14 +90,17 @@ function stripFieldConditions(select: SelectStatement, isField: IsField): Stripp
  * Returns the part of a condition that does not depend on field values, or undefined if there is
  * none.
  */
-function onTags(condition: Expression, isValue: IsField): Expression | undefined {
-  const names = anyExpression(condition, (part) => part.kind === "reference" && isValue(part.name));
+function tagOnlyCondition(condition: Expression, isValue: IsField): Expression | undefined {
+  const names = someSubexpression(
+    condition,
+    (part) => part.kind === "reference" && isValue(part.name),
+  );
   if (!names) return condition;
-  if (condition.kind === "parens") return onTags(condition.inner, isValue);
+  if (condition.kind === "parens") return tagOnlyCondition(condition.inner, isValue);
   if (condition.kind !== "binary") return undefined;
   const { operator, left, right } = condition;
   if (operator !== "AND" && operator !== "OR") return undefined;
-  return joined(operator, onTags(left, isValue), onTags(right, isValue));
+  return joined(operator, tagOnlyCondition(left, isValue), tagOnlyCondition(right, isValue));
 }
 
 function joined(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { WindowFiller } from "./window-filler.ts";
+import { EmptyWindowFiller } from "./window-filler.ts";
 
 const hour = 3_600_000_000_000n;
 
@@ -16,9 +16,9 @@ async function* each(...chunks: SeriesChunk[]): AsyncGenerator<SeriesChunk> {
   yield* chunks;
 }
 
-test("WindowFiller fills a group until a day after its last point", async () => {
+test("EmptyWindowFiller fills a group until a day after its last point", async () => {
   const asked: TimeSpan[] = [];
-  const filled = new WindowFiller({
+  const filled = new EmptyWindowFiller({
     isLinear: false,
     select: (span) => {
       asked.push(span);

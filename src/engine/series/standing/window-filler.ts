@@ -37,9 +37,12 @@ interface KnownGroup {
   filler: SeriesChunk | undefined;
 }
 
-export interface WindowFillerOptions {
+export interface EmptyWindowFillerOptions {
   readonly isLinear: boolean;
-  /** Runs the statement over a time span without dropping any rows. See withoutRowFilters(). */
+  /**
+   * Runs the statement over a time span without dropping any rows. See
+   * withoutHavingLimitAndOrder().
+   */
   readonly select: (span: TimeSpan) => AsyncIterable<SeriesChunk>;
   /** Counts the points of each group in intervals of length `partNs`. */
   readonly count: (span: TimeSpan, partNs: bigint) => AsyncIterable<SeriesChunk>;
@@ -47,12 +50,12 @@ export interface WindowFillerOptions {
   readonly plan?: () => SelectPlan;
 }
 
-export class WindowFiller {
-  readonly #options: WindowFillerOptions;
+export class EmptyWindowFiller {
+  readonly #options: EmptyWindowFillerOptions;
   readonly #groups = new Map<string, KnownGroup>();
   #unitNs = HOUR_NS_BIG;
 
-  constructor(options: WindowFillerOptions) {
+  constructor(options: EmptyWindowFillerOptions) {
     this.#options = options;
   }
 
@@ -66,7 +69,7 @@ export class WindowFiller {
     const before = { from: from - KEPT_UNITS * this.#unitNs, to: from };
     for await (const chunk of this.#options.count(before, this.#unitNs)) {
       const last = chunk.rows.at(-1)?.[0];
-      if (typeof last === "bigint") this.#see(chunk, last);
+      if (typeof last === "bigint") this.#recordPointTime(chunk, last);
     }
   }
 
@@ -98,7 +101,7 @@ export class WindowFiller {
     chunks: AsyncIterable<SeriesChunk>,
   ): AsyncGenerator<SeriesChunk, undefined> {
     for await (const chunk of chunks) {
-      this.#see(chunk, window.from);
+      this.#recordPointTime(chunk, window.from);
       yield chunk;
     }
     return undefined;
@@ -119,8 +122,8 @@ export class WindowFiller {
       group.filler = undefined;
       yield chunk;
     }
-    if (this.#options.isLinear && back.size > 0) yield* this.#between(back, window);
-    await this.#findFillers(here, window);
+    if (this.#options.isLinear && back.size > 0) yield* this.#interpolatedRows(back, window);
+    await this.#computeFillRows(here, window);
     for (const [key, { filler, seen }] of this.#groups) {
       if (window.from - seen > KEPT_UNITS * this.#unitNs) this.#groups.delete(key);
       else if (filler !== undefined && !here.has(key)) {
@@ -132,7 +135,7 @@ export class WindowFiller {
   }
 
   /** Records that a group had points at `time`, unless a later time is already known. */
-  #see(chunk: SeriesChunk, time: bigint): void {
+  #recordPointTime(chunk: SeriesChunk, time: bigint): void {
     const group = this.#groupOf(chunk);
     if (time < group.seen) return;
     group.seen = time;
@@ -157,7 +160,7 @@ export class WindowFiller {
    * Computes the fill rows of groups that have just become empty. Most had points in the previous
    * window, so they share one query.
    */
-  async #findFillers(here: ReadonlySet<string>, window: TimeSpan): Promise<void> {
+  async #computeFillRows(here: ReadonlySet<string>, window: TimeSpan): Promise<void> {
     const starts = new Map<bigint, Set<string>>();
     for (const [key, { filler, seen }] of this.#groups) {
       if (filler !== undefined || here.has(key)) continue;
@@ -183,7 +186,7 @@ export class WindowFiller {
   /**
    * Yields the interpolated rows between each returning group's previous points and this window.
    */
-  async *#between(
+  async *#interpolatedRows(
     back: ReadonlyMap<string, bigint>,
     window: TimeSpan,
   ): AsyncGenerator<SeriesChunk, undefined> {
@@ -223,16 +226,16 @@ async function* meetingHaving(
  * Returns the statement without HAVING, LIMIT and ORDER BY, so that it has a row for every group
  * and window in time order.
  */
-export function withoutRowFilters(statement: SelectStatement): SelectStatement {
+export function withoutHavingLimitAndOrder(statement: SelectStatement): SelectStatement {
   return { ...statement, having: undefined, limit: 0, orderBy: [] };
 }
 
 /** Returns a statement that counts the points of each group in intervals of length `partNs`. */
-export function pointCountStatement(statement: SelectStatement, partNs: bigint): SelectStatement {
+export function buildPointCountSelect(statement: SelectStatement, partNs: bigint): SelectStatement {
   const call = (name: string, arg: Expression): Expression => ({ kind: "call", name, args: [arg] });
   const tags = statement.dimensions.filter(({ kind }) => kind !== "call");
   return {
-    ...withoutRowFilters(statement),
+    ...withoutHavingLimitAndOrder(statement),
     fields: [{ expression: call("count", { kind: "wildcard", type: undefined }), alias: "" }],
     dimensions: [call("time", { kind: "duration", ns: partNs, months: 0 }), ...tags],
     fill: { mode: "none" },

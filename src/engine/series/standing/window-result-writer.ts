@@ -5,11 +5,11 @@
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
 import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts";
-import { hasUniformWindows, windowOf } from "../../../influxql/select/compile/windows.ts";
+import { hasUniformWindows, windowContaining } from "../../../influxql/select/compile/windows.ts";
 import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
-import type { StatementDefaults } from "../results/statement-sources.ts";
-import { targetMeasurementName, tagColumnsOf, writeSelectInto } from "../results/into.ts";
+import { someSubexpression } from "../../../influxql/walk.ts";
+import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
+import { targetMeasurementName, columnsWrittenAsTags, writeSelectInto } from "../results/into.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { expandedFieldsWrittenBy } from "./statement-fields.ts";
@@ -19,7 +19,7 @@ import { StaleResultRemover } from "./stale-results.ts";
 const VALUES_AT_ONCE = 50_000;
 
 export interface ContinuousRunDependencies {
-  readonly place: StatementDefaults;
+  readonly place: DefaultDatabaseAndPolicy;
   readonly interval: GroupByInterval;
   readonly parts: ContinuousQueryDependencies;
 }
@@ -36,7 +36,7 @@ export interface WindowResultSource {
 /**
  * Writes the results of a time span. Resolves with an error message if the target rejected points.
  */
-export type WriteWindowResults = (
+export type WindowResultWriter = (
   groups: TimeSpan,
   rows: WindowResultSource,
 ) => Promise<string | undefined>;
@@ -44,11 +44,13 @@ export type WriteWindowResults = (
 export function createWindowResultWriter(
   select: SelectStatement,
   { place, interval, parts }: ContinuousRunDependencies,
-): WriteWindowResults {
-  const tagColumns = tagColumnsOf(select);
-  const keepsTimes = select.fields.some(({ expression }) => anyExpression(expression, picksPoints));
+): WindowResultWriter {
+  const tagColumns = columnsWrittenAsTags(select);
+  const keepsTimes = select.fields.some(({ expression }) =>
+    someSubexpression(expression, picksPoints),
+  );
   const isOwnTime = (time: bigint): boolean => {
-    return keepsTimes || windowOf(interval, time).start === time;
+    return keepsTimes || windowContaining(interval, time).start === time;
   };
   return async (groups, { rowsOf, ownersOf }) => {
     const { into } = select;

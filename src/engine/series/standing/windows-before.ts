@@ -9,11 +9,11 @@ import { childExpressions } from "../../../influxql/walk.ts";
 
 /** Returns the number of preceding windows that a window's result depends on. */
 export function lookbackWindowCount({ fields, sources }: SelectStatement): bigint {
-  const ofFields = fields.map(({ expression }) => before(expression));
-  return most([...ofFields, ...sources.map(beforeInSource)]);
+  const fieldLookbacks = fields.map(({ expression }) => lookbackOfExpression(expression));
+  return most([...fieldLookbacks, ...sources.map(lookbackOfSource)]);
 }
 
-function beforeInSource(source: Source): bigint {
+function lookbackOfSource(source: Source): bigint {
   switch (source.kind) {
     case "measurement":
       return 0n;
@@ -22,12 +22,12 @@ function beforeInSource(source: Source): bigint {
       // query's.
       return lookbackWindowCount(source.statement);
     default:
-      return most(source.sources.map(beforeInSource));
+      return most(source.sources.map(lookbackOfSource));
   }
 }
 
-function before(expression: Expression): bigint {
-  const inside = most(childExpressions(expression).map(before));
+function lookbackOfExpression(expression: Expression): bigint {
+  const inside = most(childExpressions(expression).map(lookbackOfExpression));
   return expression.kind === "call" ? inside + lookbackOfCall(expression) : inside;
 }
 

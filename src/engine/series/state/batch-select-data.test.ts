@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pointsOf, seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
-import { BatchSelectData } from "./batch-select-data.ts";
+import { WriteBatchDataSource } from "./batch-select-data.ts";
 
-test("BatchSelectData reads the points of batches alone, with stored tags", async () => {
+test("WriteBatchDataSource reads the points of batches alone, with stored tags", async () => {
   const { a, b, write, data } = await openSeriesFixture();
   await write(a, 1n);
   await write(b, 1n);
   const stored = data();
   const { policyId } = b;
   const written = seriesBatch([{ ...b, time: 7n, fields: { 0: 3 } }], { policyId });
-  const batch = new BatchSelectData(stored, [written]);
+  const batch = new WriteBatchDataSource(stored, [written]);
   assert.equal(batch.policyId("db", ""), policyId);
   assert.deepEqual([...batch.measurementNames(policyId)], ["cpu"]);
   const cpu = batch.measurement(policyId, "cpu");

@@ -6,9 +6,9 @@
 import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
 import type {
   MeasurementInfo,
-  SelectData,
+  SelectDataSource,
   Tags,
-  TagValue,
+  TagValueWithSeries,
   FieldTypeTimeRange,
 } from "../../../influxql/select-data.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
@@ -25,8 +25,8 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 /** Maps a tag key and value to the sorted ids of the series that have them. */
 type TagIndex = ReadonlyMap<string, ReadonlyMap<string, Uint32Array>>;
 
-export class BatchSelectData implements SelectData {
-  readonly #stored: SelectData;
+export class WriteBatchDataSource implements SelectDataSource {
+  readonly #stored: SelectDataSource;
   readonly #batches: readonly WriteBatch[];
   /** The points, indexed on the first scan because many queries need only the tags. */
   #points: SeriesView | undefined;
@@ -35,7 +35,7 @@ export class BatchSelectData implements SelectData {
   readonly #tags = new Map<number, TagIndex>();
   readonly #span: { readonly from: bigint; readonly to: bigint };
 
-  constructor(stored: SelectData, batches: readonly WriteBatch[]) {
+  constructor(stored: SelectDataSource, batches: readonly WriteBatch[]) {
     this.#stored = stored;
     this.#batches = batches;
     this.#series = seriesIn(batches);
@@ -78,7 +78,7 @@ export class BatchSelectData implements SelectData {
   }
 
   /** Returns only the tag values of the written points. */
-  tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValue> {
+  tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValueWithSeries> {
     const values = this.#tagsIn(measurement).get(key) ?? [];
     return Array.from(values, ([value, ids]) => ({ value, series: () => ids }));
   }
@@ -87,9 +87,13 @@ export class BatchSelectData implements SelectData {
     return this.#stored.tagsOf(measurement, seriesId);
   }
 
-  scan(place: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
+  scan(
+    location: SeriesLocation,
+    fieldIds: readonly number[],
+    range: ScanRange,
+  ): Iterable<PointBatch> {
     this.#points ??= viewOfBatches(this.#batches);
-    return this.#points.scan(place, fieldIds, range);
+    return this.#points.scan(location, fieldIds, range);
   }
 
   #tagsIn(measurement: MeasurementInfo): TagIndex {

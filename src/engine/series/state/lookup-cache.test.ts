@@ -5,7 +5,7 @@ import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import { LOOKUP_CACHE_BYTES_MAX } from "./lookup-cache.ts";
-import { openLocalSelectData } from "./select-snapshot.ts";
+import { openLocalDataSource } from "./select-snapshot.ts";
 import { TagCache } from "./stored-select-data.ts";
 
 test("SeriesLookupCache gives the results of uncached queries after every change", async (t) => {
@@ -41,7 +41,7 @@ test("SeriesLookupCache gives the results of uncached queries after every change
 test("SeriesLookupCache keeps snapshots from before and after a new series apart", async () => {
   const { shard, models, a } = await openSeriesFixture();
   const { index } = models;
-  const open = () => openLocalSelectData({ shard, models, tags: new TagCache(index) });
+  const open = () => openLocalDataSource({ shard, models, tags: new TagCache(index) });
   const before = open();
   shard.run((tx) => {
     const series = index.lookUp(tx, a.measurementId, [["dc", "x"]]);

@@ -6,10 +6,10 @@
 import type { BinaryExpression, Expression } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
-import { matchSeriesInSteps, tagValueMatcher } from "./match-series.ts";
+import { findMatchingSeriesIdsPausable, tagValueMatcher } from "./match-series.ts";
 import type { SeriesStatementContext } from "./statement-context.ts";
 import type { PausableSteps } from "./steps.ts";
-import { ITEMS_PER_STEP } from "./steps.ts";
+import { ITEMS_BETWEEN_PAUSES } from "./steps.ts";
 
 export function* matchMeasurement(
   condition: Expression | undefined,
@@ -21,8 +21,13 @@ export function* matchMeasurement(
     return yield* matchMeasurement(condition.inner, measurement, state);
   }
   if (condition.kind !== "binary") {
-    const place = { index: state.models.index, view: state.view, measurement, needsTag: true };
-    return (yield* matchSeriesInSteps(condition, place)).length > 0;
+    const matchContext = {
+      index: state.models.index,
+      view: state.view,
+      measurement,
+      needsTag: true,
+    };
+    return (yield* findMatchingSeriesIdsPausable(condition, matchContext)).length > 0;
   }
   const { operator, left, right } = condition;
   if (operator !== "AND" && operator !== "OR") return yield* compare(condition, measurement, state);
@@ -47,7 +52,7 @@ function* compare(
   let seen = 0;
   for (const { value } of models.index.tagValues(view, measurement.id, left.name)) {
     if (matches(value)) return !isNegated;
-    if (++seen % ITEMS_PER_STEP === 0) yield;
+    if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
   }
   return isNegated && seen > 0;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
-import { matchSeries, mentionsTime } from "./match-series.ts";
+import { findMatchingSeriesIds, mentionsTime } from "./match-series.ts";
 
 const lines = ["m,h=a v=1 1", "m,h=b,r=eu v=1 1", "m,r=us v=1 1", "m v=1 1"].join("\n");
 
@@ -23,18 +23,18 @@ const cases: readonly (readonly [string, readonly number[]])[] = [
   ["nosuch != 'x'", [1, 2, 3, 4]],
 ];
 
-test("matchSeries() finds exactly the series for which a condition holds", async () => {
+test("findMatchingSeriesIds() finds exactly the series for which a condition holds", async () => {
   const { models, shard } = await openQueryFixture(lines);
   const measurement = must(models.catalog.measurement(models.catalog.requireDatabase("db"), "m"));
   const place = { index: models.index, view: shard.tip, measurement };
   for (const [text, ids] of cases) {
-    assert.deepEqual([...matchSeries(parseCondition(text), place)], ids, text);
+    assert.deepEqual([...findMatchingSeriesIds(parseCondition(text), place)], ids, text);
   }
   const strict = { ...place, needsTag: true };
-  assert.deepEqual([...matchSeries(parseCondition("h != 'a'"), strict)], [2]);
+  assert.deepEqual([...findMatchingSeriesIds(parseCondition("h != 'a'"), strict)], [2]);
   for (const text of ["v > 3", "h = 3", "h < 'a'", "h"]) {
     const message = "invalid tag comparison operator";
-    assert.throws(() => matchSeries(parseCondition(text), place), { message }, text);
+    assert.throws(() => findMatchingSeriesIds(parseCondition(text), place), { message }, text);
   }
 });
 

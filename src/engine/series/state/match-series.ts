@@ -5,7 +5,7 @@
  */
 import type { Expression } from "../../../influxql/ast.ts";
 import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
+import { someSubexpression } from "../../../influxql/walk.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
@@ -18,7 +18,7 @@ import {
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { PausableSteps } from "./steps.ts";
-import { runStepsToEnd, ITEMS_PER_STEP } from "./steps.ts";
+import { runStepsToEnd, ITEMS_BETWEEN_PAUSES } from "./steps.ts";
 
 export interface SeriesMatchContext {
   readonly index: SeriesIndex;
@@ -31,39 +31,42 @@ export interface SeriesMatchContext {
 /**
  * Returns the sorted ids of the matching series. Throws if the condition is not a tag condition.
  */
-export function matchSeries(
+export function findMatchingSeriesIds(
   condition: Expression | undefined,
-  place: SeriesMatchContext,
+  context: SeriesMatchContext,
 ): SeriesIds {
-  return runStepsToEnd(matchSeriesInSteps(condition, place));
+  return runStepsToEnd(findMatchingSeriesIdsPausable(condition, context));
 }
 
 /**
- * Like matchSeries(), but as a generator, so that the caller can yield to the event loop between
- * steps.
+ * Like findMatchingSeriesIds(), but as a generator, so that the caller can yield to the event loop
+ * between steps.
  */
-export function* matchSeriesInSteps(
+export function* findMatchingSeriesIdsPausable(
   condition: Expression | undefined,
-  place: SeriesMatchContext,
+  context: SeriesMatchContext,
 ): PausableSteps<SeriesIds> {
-  if (condition === undefined) return all(place);
+  if (condition === undefined) return all(context);
   switch (condition.kind) {
     case "parens":
-      return yield* matchSeriesInSteps(condition.inner, place);
+      return yield* findMatchingSeriesIdsPausable(condition.inner, context);
     case "not":
-      return subtractIds(all(place), yield* matchSeriesInSteps(condition.inner, place));
+      return subtractIds(
+        all(context),
+        yield* findMatchingSeriesIdsPausable(condition.inner, context),
+      );
     case "boolean":
-      return condition.value ? all(place) : emptySeriesIds;
+      return condition.value ? all(context) : emptySeriesIds;
     case "in": {
       const { operand, items, isNegated } = condition;
       const sets: SeriesIds[] = [];
       for (const right of items)
-        sets.push(yield* matchSeriesInSteps(comparison(operand, right), place));
+        sets.push(yield* findMatchingSeriesIdsPausable(comparison(operand, right), context));
       const found = unionIds(sets);
-      return isNegated ? subtractIds(all(place), found) : found;
+      return isNegated ? subtractIds(all(context), found) : found;
     }
     case "binary":
-      return yield* matchBinary(condition, place);
+      return yield* matchBinary(condition, context);
     default:
       throw invalidComparison();
   }
@@ -79,12 +82,12 @@ function all({ index, view, measurement }: SeriesMatchContext): SeriesIds {
 
 function* matchBinary(
   condition: Extract<Expression, { kind: "binary" }>,
-  place: SeriesMatchContext,
+  context: SeriesMatchContext,
 ): PausableSteps<SeriesIds> {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
-    const one = yield* matchSeriesInSteps(left, place);
-    const two = yield* matchSeriesInSteps(right, place);
+    const one = yield* findMatchingSeriesIdsPausable(left, context);
+    const two = yield* findMatchingSeriesIdsPausable(right, context);
     return operator === "AND" ? intersectIds(one, two) : unionIds([one, two]);
   }
   const reversed = left.kind === "string";
@@ -94,11 +97,11 @@ function* matchBinary(
   switch (operator) {
     case "=":
     case "=~":
-      return yield* seriesWith(name.name, tagValueMatcher(value), place);
+      return yield* seriesWith(name.name, tagValueMatcher(value), context);
     case "!=":
     case "!~": {
-      const found = yield* seriesWith(name.name, tagValueMatcher(value), place);
-      return subtractIds(yield* candidates(name.name, place), found);
+      const found = yield* seriesWith(name.name, tagValueMatcher(value), context);
+      return subtractIds(yield* candidates(name.name, context), found);
     }
     default:
       throw invalidComparison();
@@ -106,9 +109,9 @@ function* matchBinary(
 }
 
 /** Returns the series that can satisfy a negated comparison of this tag. */
-function* candidates(key: string, place: SeriesMatchContext): PausableSteps<SeriesIds> {
-  const { needsTag = false } = place;
-  return !needsTag || key === "_name" ? all(place) : yield* withKey(key, place);
+function* candidates(key: string, context: SeriesMatchContext): PausableSteps<SeriesIds> {
+  const { needsTag = false } = context;
+  return !needsTag || key === "_name" ? all(context) : yield* withKey(key, context);
 }
 
 /** Returns the series that have the tag. */
@@ -118,7 +121,7 @@ function* withKey(
 ): PausableSteps<SeriesIds> {
   const sets: SeriesIds[] = [];
   for (const set of index.setsWithKey(view, measurement.id, key)) {
-    if (sets.push(set) % ITEMS_PER_STEP === 0) yield;
+    if (sets.push(set) % ITEMS_BETWEEN_PAUSES === 0) yield;
   }
   return unionIds(sets);
 }
@@ -134,13 +137,13 @@ export function tagValueMatcher(operand: Expression): Tester {
     return { exact: operand.value, matches: (value) => value === operand.value };
   }
   if (operand.kind === "regex") {
-    return { exact: undefined, matches: regexTester(operand.source) };
+    return { exact: undefined, matches: createRegexPredicate(operand.source) };
   }
   throw invalidComparison();
 }
 
 /** Returns a function that tests whether a text contains a match of the regular expression. */
-export function regexTester(source: string): (text: string) => boolean {
+export function createRegexPredicate(source: string): (text: string) => boolean {
   const pattern = compileCachedRegex(source);
   return (text) => pattern.matcher(text).find();
 }
@@ -148,22 +151,22 @@ export function regexTester(source: string): (text: string) => boolean {
 function* seriesWith(
   key: string,
   { exact, matches }: Tester,
-  place: SeriesMatchContext,
+  context: SeriesMatchContext,
 ): PausableSteps<SeriesIds> {
-  const { index, view, measurement, needsTag = false } = place;
-  if (key === "_name") return matches(measurement.name) ? all(place) : emptySeriesIds;
+  const { index, view, measurement, needsTag = false } = context;
+  if (key === "_name") return matches(measurement.name) ? all(context) : emptySeriesIds;
   if (exact !== undefined && exact !== "") {
     return index.seriesWithTag(view, measurement.id, { key, value: exact });
   }
   const sets: SeriesIds[] = [];
   if (matches("") && !needsTag) {
-    sets.push(subtractIds(all(place), yield* withKey(key, place)));
+    sets.push(subtractIds(all(context), yield* withKey(key, context)));
   }
   if (exact === undefined) {
     let seen = 0;
     for (const { value, series } of index.tagValues(view, measurement.id, key)) {
       if (matches(value)) sets.push(series());
-      if (++seen % ITEMS_PER_STEP === 0) yield;
+      if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
     }
   }
   return unionIds(sets);
@@ -177,7 +180,7 @@ function invalidComparison(): Error {
 export function mentionsTime(condition: Expression | undefined): boolean {
   return (
     condition !== undefined &&
-    anyExpression(condition, (part) => {
+    someSubexpression(condition, (part) => {
       return part.kind === "reference" && part.name.toLowerCase() === "time";
     })
   );
@@ -221,8 +224,10 @@ export function withFieldComparisonsFalse(condition: Expression): Expression {
       right: withFieldComparisonsFalse(right),
     };
   }
-  const isOfTag = [left, right].some(({ kind }) => kind === "string" || kind === "regex");
-  return isOfTag && tagOperators.has(operator) ? condition : { kind: "boolean", value: false };
+  const isTagComparison = [left, right].some(({ kind }) => kind === "string" || kind === "regex");
+  return isTagComparison && tagOperators.has(operator)
+    ? condition
+    : { kind: "boolean", value: false };
 }
 
 const tagOperators: ReadonlySet<string> = new Set(["=", "!=", "=~", "!~"]);

@@ -1,10 +1,10 @@
 /** Opens the snapshots that a SELECT reads: one of the index, and one of each shard's points. */
-import type { PointShards } from "../../../influxql/point-shards.ts";
+import type { ShardPointReader } from "../../../influxql/point-shards.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { pointShardsOf } from "../points/point-views.ts";
+import { createShardPointReader } from "../points/point-views.ts";
 import type { SeriesModels } from "./series-models.ts";
-import { StoredSelectData } from "./stored-select-data.ts";
+import { StorageDataSource } from "./stored-select-data.ts";
 import type { TagCache } from "./stored-select-data.ts";
 
 interface SelectSnapshotDependencies {
@@ -14,9 +14,9 @@ interface SelectSnapshotDependencies {
 }
 
 export interface SelectSnapshot {
-  readonly data: StoredSelectData;
+  readonly data: StorageDataSource;
   /** Access to the points on all shards, or undefined if `data` has all points. */
-  readonly shards: PointShards | undefined;
+  readonly shards: ShardPointReader | undefined;
   readonly release: () => void;
 }
 
@@ -24,15 +24,15 @@ export interface SelectSnapshot {
  * Opens a snapshot with only this shard's points, which is enough for planning. The caller must
  * release it.
  */
-export function openLocalSelectData({
+export function openLocalDataSource({
   shard,
   models,
   tags,
-}: SelectSnapshotDependencies): StoredSelectData {
+}: SelectSnapshotDependencies): StorageDataSource {
   const snapshot = shard.snapshot();
   const points = models.storage.view();
   const lookups = models.lookups.current();
-  return new StoredSelectData({ models, tags, snapshot, points, lookups });
+  return new StorageDataSource({ models, tags, snapshot, points, lookups });
 }
 
 /** Opens snapshots of all shards. With a single shard, the result is returned synchronously. */
@@ -41,7 +41,7 @@ export function openSelectSnapshot(
   pace: PacingContext,
 ): SelectSnapshot | Promise<SelectSnapshot> {
   const { points } = parts.models;
-  const data = openLocalSelectData(parts);
+  const data = openLocalDataSource(parts);
   if (!points.isSpread) return { data, shards: undefined, release: () => data.release() };
   return points.views(pace).then(
     (views) => {
@@ -49,7 +49,7 @@ export function openSelectSnapshot(
         views.release();
         data.release();
       };
-      return { data, shards: pointShardsOf(views), release };
+      return { data, shards: createShardPointReader(views), release };
     },
     (error: unknown) => {
       data.release();

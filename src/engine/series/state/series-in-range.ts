@@ -3,25 +3,25 @@
  * has a time range, have a point in that range.
  */
 import type { Expression } from "../../../influxql/ast.ts";
-import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
+import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import { matchSeriesInSteps } from "./match-series.ts";
+import { findMatchingSeriesIdsPausable } from "./match-series.ts";
 import { callOwningShards } from "../points/point-views.ts";
 import type { ShowContext } from "./statement-context.ts";
 import type { PausableSteps } from "./steps.ts";
 
 /** Returns the ids of the matching series in ascending order. */
-export function* seriesInRange(
+export function* findSeriesInTimeRange(
   measurement: Measurement,
   condition: Expression | undefined,
   { needsTag = false, ...state }: ShowContext & { readonly needsTag?: boolean },
 ): PausableSteps<SeriesIds> {
   const { models, view, now } = state;
-  const place = { index: models.index, view, measurement, needsTag };
-  const { range, rest } = splitCondition(condition, { now, zone: undefined });
-  const ids = yield* matchSeriesInSteps(rest, place);
+  const matchContext = { index: models.index, view, measurement, needsTag };
+  const { range, rest } = extractTimeRange(condition, { now, zone: undefined });
+  const ids = yield* findMatchingSeriesIdsPausable(rest, matchContext);
   const { from = TIME_MIN, to = TIME_MAX } = range;
   if (range.from === undefined && range.to === undefined) return ids;
   const database = models.catalog.databases.find(({ id }) => id === measurement.databaseId);

@@ -59,16 +59,16 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   const storage = new SeriesStorage({ shard, ...background });
   index.resumeWork(tip);
   const own = new LocalPointStore(shard, storage, background.clock);
-  const spread = new ShardedPointStore(shard, own, background.clock);
+  const sharded = new ShardedPointStore(shard, own, background.clock);
   return {
     catalog,
     index,
     lookups: new SeriesLookupCache(shard, index),
     storage,
     own,
-    spread,
+    spread: sharded,
     get points() {
-      return spread.isInUse ? spread : own;
+      return sharded.isInUse ? sharded : own;
     },
     ...definitions,
   };

@@ -7,8 +7,8 @@ import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { databaseNotFound, seriesError } from "../../../models/series/catalog/series-error.ts";
 import { toBinaryString } from "../../../models/series/index/series-tags.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { regexTester } from "./match-series.ts";
-import type { ShardPointViews } from "../points/point-views.ts";
+import { createRegexPredicate } from "./match-series.ts";
+import type { ShardPointSnapshots } from "../points/point-views.ts";
 import type { SeriesModels } from "./series-models.ts";
 import type { PausableSteps } from "./steps.ts";
 
@@ -23,7 +23,7 @@ export interface SeriesStatementContext {
 
 export interface ShowContext extends SeriesStatementContext {
   /** Returns snapshots of the points, which are opened by the first call. */
-  readonly views: () => Promise<ShardPointViews>;
+  readonly views: () => Promise<ShardPointSnapshots>;
   /** Pauses the statement until the promise resolves. */
   readonly wait: <T>(answer: Promise<T>) => PausableSteps<T>;
 }
@@ -58,7 +58,7 @@ export function matchingMeasurements(
       if (measurement !== undefined) found.set(name, measurement);
       continue;
     }
-    const matches = regexTester(regex.source);
+    const matches = createRegexPredicate(regex.source);
     for (const measurement of catalog.measurements(database)) {
       if (matches(measurement.name)) found.set(measurement.name, measurement);
     }
@@ -67,11 +67,11 @@ export function matchingMeasurements(
 }
 
 function sortedByName(measurements: Iterable<Measurement>): Measurement[] {
-  return [...measurements].toSorted((a, b) => compareNames(a.name, b.name));
+  return [...measurements].toSorted((a, b) => compareNamesByUtf8(a.name, b.name));
 }
 
 /** Compares names by their UTF-8 bytes. */
-export function compareNames(a: string, b: string): number {
+export function compareNamesByUtf8(a: string, b: string): number {
   if (a === b) return 0;
   // UTF-16 and UTF-8 sort in the same order unless a string has surrogate pairs.
   if (!/[\uD800-\uDFFF]/.test(a + b)) return a < b ? -1 : 1;

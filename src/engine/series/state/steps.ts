@@ -7,7 +7,7 @@ import { compareKeys } from "../../../base/key.ts";
 export type PausableSteps<T> = Generator<undefined, T, undefined>;
 
 /** The number of small items to process between two yields. */
-export const ITEMS_PER_STEP = 256;
+export const ITEMS_BETWEEN_PAUSES = 256;
 
 /** Runs steps to completion without pausing, and returns their result. */
 export function runStepsToEnd<T>(steps: PausableSteps<T>): T {
@@ -20,15 +20,15 @@ export function runStepsToEnd<T>(steps: PausableSteps<T>): T {
 /**
  * Returns the strings in UTF-16 order, using a pausable merge sort. The input array is overwritten.
  */
-export function* sortInSteps(texts: string[]): PausableSteps<string[]> {
+export function* sortStringsPausable(texts: string[]): PausableSteps<string[]> {
   let from = texts;
-  for (let start = 0; start < from.length; start += ITEMS_PER_STEP) {
-    const run = from.slice(start, start + ITEMS_PER_STEP).toSorted(compareKeys);
+  for (let start = 0; start < from.length; start += ITEMS_BETWEEN_PAUSES) {
+    const run = from.slice(start, start + ITEMS_BETWEEN_PAUSES).toSorted(compareKeys);
     for (let i = 0; i < run.length; i++) from[start + i] = run[i] as string;
     yield;
   }
   let to = new Array<string>(from.length);
-  for (let length = ITEMS_PER_STEP; length < from.length; length *= 2) {
+  for (let length = ITEMS_BETWEEN_PAUSES; length < from.length; length *= 2) {
     for (let start = 0; start < from.length; start += 2 * length) {
       yield* mergeRuns(from, to, { start, length });
     }
@@ -51,14 +51,14 @@ function* mergeRuns(
     const takesLeft =
       right === end || (left < middle && (from[left] as string) <= (from[right] as string));
     to[at] = from[takesLeft ? left++ : right++] as string;
-    if (at % ITEMS_PER_STEP === 0) yield;
+    if (at % ITEMS_BETWEEN_PAUSES === 0) yield;
   }
 }
 
 /**
  * Lets steps wait for a promise. The code that runs the steps must await `pending` after each step.
  */
-export class StepAwaiter {
+export class GeneratorPromiseAwaiter {
   pending: Promise<void> | undefined;
 
   *wait<T>(answer: Promise<T>): PausableSteps<T> {

@@ -4,7 +4,7 @@ import { pointsOf } from "../../../../test/support/series-batch.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 
-test("StoredSelectData gives names, tags and series, and the points of one moment", async () => {
+test("StorageDataSource gives names, tags and series, and the points of one moment", async () => {
   const { a, b, write, data: now } = await openSeriesFixture();
   await write(a, 1n);
   const data = now();

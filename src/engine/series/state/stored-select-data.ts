@@ -7,9 +7,9 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type {
   FieldInfo,
   MeasurementInfo,
-  SelectData,
+  SelectDataSource,
   Tags,
-  TagValue,
+  TagValueWithSeries,
   FieldTypeTimeRange,
 } from "../../../influxql/select-data.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
@@ -34,7 +34,7 @@ export const TAG_CACHE_SERIES_MAX = 200_000;
  * The number of misses that may bypass a full cache before it is cleared. A scan over more series
  * than fit is unlikely to revisit them.
  */
-const PASSED_MAX = 1_000_000;
+const BYPASSED_MISSES_MAX = 1_000_000;
 
 /** Caches the tags of recently read series, for all queries. */
 export class TagCache {
@@ -42,8 +42,8 @@ export class TagCache {
   readonly #tags = new Map<number, Tags>();
   #generation: number;
   /** The numbers of hits, and of misses that bypassed the cache, since it was last cleared. */
-  #found = 0;
-  #passed = 0;
+  #hits = 0;
+  #bypassedMisses = 0;
 
   constructor(index: SeriesIndex) {
     this.#index = index;
@@ -57,12 +57,13 @@ export class TagCache {
     }
     const known = this.#tags.get(seriesId);
     if (known !== undefined) {
-      this.#found++;
+      this.#hits++;
       return known;
     }
     const tags = this.#index.tagsOf(view, measurementId, seriesId) ?? [];
     if (this.#tags.size >= TAG_CACHE_SERIES_MAX) {
-      if (this.#found < TAG_CACHE_SERIES_MAX && this.#passed++ < PASSED_MAX) return tags;
+      if (this.#hits < TAG_CACHE_SERIES_MAX && this.#bypassedMisses++ < BYPASSED_MISSES_MAX)
+        return tags;
       // Clear everything. Evicting the oldest entries would remove each one just before a repeated
       // scan needs it.
       this.#clear();
@@ -73,12 +74,12 @@ export class TagCache {
 
   #clear(): void {
     this.#tags.clear();
-    this.#found = 0;
-    this.#passed = 0;
+    this.#hits = 0;
+    this.#bypassedMisses = 0;
   }
 }
 
-export interface StoredSelectDependencies {
+export interface StorageDataSourceDependencies {
   readonly models: Pick<SeriesModels, "catalog" | "index">;
   readonly tags: TagCache;
   /** The snapshot of the index, taken at the same moment as `points`. */
@@ -88,12 +89,12 @@ export interface StoredSelectDependencies {
   readonly lookups?: CachedSeriesLookups;
 }
 
-export class StoredSelectData implements SelectData {
-  readonly #state: StoredSelectDependencies;
+export class StorageDataSource implements SelectDataSource {
+  readonly #state: StorageDataSourceDependencies;
   readonly #measurements = new Map<string, MeasurementInfo>();
   readonly #spans = new Map<string, ShardGroupRange>();
 
-  constructor(state: StoredSelectDependencies) {
+  constructor(state: StorageDataSourceDependencies) {
     this.#state = state;
   }
 
@@ -140,7 +141,7 @@ export class StoredSelectData implements SelectData {
     return (lookups ?? models).index.seriesWithTag(snapshot, measurementId, { key, value });
   }
 
-  tagValues({ measurementId }: MeasurementInfo, key: string): Iterable<TagValue> {
+  tagValues({ measurementId }: MeasurementInfo, key: string): Iterable<TagValueWithSeries> {
     const { models, snapshot } = this.#state;
     return models.index.tagValues(snapshot, measurementId, key);
   }
@@ -150,8 +151,12 @@ export class StoredSelectData implements SelectData {
     return tags.tagsOf(snapshot, measurementId, seriesId);
   }
 
-  scan(place: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
-    return this.#state.points.scan(place, fieldIds, range);
+  scan(
+    location: SeriesLocation,
+    fieldIds: readonly number[],
+    range: ScanRange,
+  ): Iterable<PointBatch> {
+    return this.#state.points.scan(location, fieldIds, range);
   }
 
   /** Releases the snapshots when the query has ended. */
@@ -186,16 +191,20 @@ class StoredMeasurement implements MeasurementInfo {
   readonly name: string;
   readonly #measurement: Measurement;
   readonly #span: ShardGroupRange;
-  readonly #state: StoredSelectDependencies;
+  readonly #state: StorageDataSourceDependencies;
   #fields: readonly FieldInfo[] | undefined;
   #tagKeys: readonly string[] | undefined;
 
-  constructor(state: StoredSelectDependencies, measurement: Measurement, place: MeasurementScope) {
-    this.policyId = place.policyId;
+  constructor(
+    state: StorageDataSourceDependencies,
+    measurement: Measurement,
+    location: MeasurementScope,
+  ) {
+    this.policyId = location.policyId;
     this.measurementId = measurement.id;
     this.name = measurement.name;
     this.#measurement = measurement;
-    this.#span = place.span;
+    this.#span = location.span;
     this.#state = state;
   }
 

@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { unlimitedMemory } from "../../../influxql/memory-account.ts";
+import { unlimitedMemoryAccount } from "../../../influxql/memory-account.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import { SelectRunner } from "../standing/select-runner.ts";
-import { splitAtTypeChanges } from "./type-spans.ts";
+import { StandingSelectRunner } from "../standing/select-runner.ts";
+import { splitAtFieldTypeChanges } from "./type-spans.ts";
 
 const second = 1_000_000_000n;
 const week = 7n * 86_400n * second;
 const monday = BigInt(Date.parse("2026-01-05T00:00:00Z")) * 1_000_000n;
 
-test("splitAtTypeChanges() cuts a write where types change, so that no value is left out", async () => {
+test("splitAtFieldTypeChanges() cuts a write where types change, so that no value is left out", async () => {
   const { shard, clock, models, write } = await openQueryFixture();
   const values = [1n, 2n, "x", 4.5] as const;
   const texts = ["1i", "2i", '"x"', "4.5"];
@@ -26,13 +26,19 @@ test("splitAtTypeChanges() cuts a write where types change, so that no value is 
     return { seriesId: 1, measurementId: m.id, time, fields: { [id]: value } };
   });
   const batches = [seriesBatch(points)];
-  assert.deepEqual(splitAtTypeChanges(batches, { view: shard.tip, catalog }), [
+  assert.deepEqual(splitAtFieldTypeChanges(batches, { view: shard.tip, catalog }), [
     { from: monday, to: monday + 2n * week - 1n },
     { from: monday + 2n * week, to: monday + 3n * week - 1n },
     { from: monday + 3n * week, to: monday + 3n * week + second - 1n },
   ]);
   const random = new SeededRandom(1);
-  const runner = new SelectRunner({ shard, clock, random, models, queryMemory: unlimitedMemory });
+  const runner = new StandingSelectRunner({
+    shard,
+    clock,
+    random,
+    models,
+    queryMemory: unlimitedMemoryAccount,
+  });
   const [statement] = parseQuery("SELECT v FROM m");
   assert.ok(statement?.kind === "select");
   const found: unknown[] = [];

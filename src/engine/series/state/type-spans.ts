@@ -2,7 +2,7 @@
  * Splits the time range of a write where field types change. A SELECT gives each field one type and
  * omits incompatible values, so a reader that needs all values must query each span separately.
  */
-import type { SelectData, FieldTypeTimeRange } from "../../../influxql/select-data.ts";
+import type { SelectDataSource, FieldTypeTimeRange } from "../../../influxql/select-data.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
@@ -14,7 +14,7 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
 /** An inclusive time range in nanoseconds. */
-export interface UniformTypeTimeRange {
+export interface StableFieldTypesTimeRange {
   readonly from: bigint;
   readonly to: bigint;
 }
@@ -29,10 +29,10 @@ interface Seconds {
  * Returns the time ranges within which no field changes its type, in time order. There is a single
  * range if no type changes.
  */
-export function splitAtTypeChanges(
+export function splitAtFieldTypeChanges(
   batches: readonly WriteBatch[],
   { view, catalog }: { readonly view: ReadView; readonly catalog: Catalog },
-): readonly UniformTypeTimeRange[] {
+): readonly StableFieldTypesTimeRange[] {
   const ends = new Set<number>();
   const all = { from: Infinity, to: -Infinity };
   for (const batch of batches) {
@@ -55,8 +55,14 @@ export function splitAtTypeChanges(
 }
 
 /** Restricts a data source to the points in a time range. */
-export function restrictDataToTimeRange(data: SelectData, span: UniformTypeTimeRange): SelectData {
-  const clip = ({ from = span.from, to = span.to }: FieldTypeTimeRange): UniformTypeTimeRange => ({
+export function restrictDataToTimeRange(
+  data: SelectDataSource,
+  span: StableFieldTypesTimeRange,
+): SelectDataSource {
+  const clip = ({
+    from = span.from,
+    to = span.to,
+  }: FieldTypeTimeRange): StableFieldTypesTimeRange => ({
     from: from > span.from ? from : span.from,
     to: to < span.to ? to : span.to,
   });
@@ -68,7 +74,8 @@ export function restrictDataToTimeRange(data: SelectData, span: UniformTypeTimeR
     seriesWithTag: (measurement, key, value) => data.seriesWithTag(measurement, key, value),
     tagValues: (measurement, key) => data.tagValues(measurement, key),
     tagsOf: (measurement, seriesId) => data.tagsOf(measurement, seriesId),
-    scan: (place, fieldIds, range) => data.scan(place, fieldIds, { ...range, ...clip(range) }),
+    scan: (location, fieldIds, range) =>
+      data.scan(location, fieldIds, { ...range, ...clip(range) }),
   };
 }
 

@@ -22,8 +22,8 @@ export function continuousQueryWarnings(
   context: SelectContext,
 ): string[] {
   if (statement.kind === "create continuous query") {
-    const place = { database: statement.database, policy: "" };
-    return [...findLikelyMistakes(statement.select, { ...context, ...place })];
+    const defaults = { database: statement.database, policy: "" };
+    return [...findLikelyMistakes(statement.select, { ...context, ...defaults })];
   }
   const from = renamedFrom(statement);
   if (from === undefined) return [];

@@ -2,7 +2,7 @@
 import type { CreateContinuousQuery, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
-import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
+import { compileGroupByInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { compileSelect } from "../../../influxql/select/compile/compile.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -33,7 +33,7 @@ export function createContinuousQuery(
   const database = models.catalog.database(statement.database);
   if (database === undefined) throw databaseNotFound(statement.database);
   const select = qualifiedSelect(statement.select, database);
-  const copies = compileInterval(select, 0n) === undefined;
+  const copies = compileGroupByInterval(select, 0n) === undefined;
   checkTarget(select, models);
   const text = printStatement({ ...statement, select });
   const known = models.continuousQueries.get(database.id, name);

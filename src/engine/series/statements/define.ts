@@ -18,9 +18,9 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { createContinuousQuery } from "./define-continuous.ts";
 import type { CreateContinuousQueryContext } from "./define-continuous.ts";
 import { renameDatabase } from "./rename-database.ts";
-import { renameInDefinitions } from "./rename-in-definitions.ts";
+import { renameInQueriesAndBindings } from "./rename-in-definitions.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { beginMeasurementChange } from "./pending-changes.ts";
+import { beginMeasurementRewrite } from "./pending-changes.ts";
 
 const kinds = [
   "create database",
@@ -56,8 +56,8 @@ export interface DdlContext extends CreateContinuousQueryContext {
 }
 
 /** Executes a statement within a shard operation. */
-export function executeDdl(tx: Transaction, statement: DdlStatement, place: DdlContext): void {
-  const { models, database } = place;
+export function executeDdl(tx: Transaction, statement: DdlStatement, scope: DdlContext): void {
+  const { models, database } = scope;
   const { catalog } = models;
   switch (statement.kind) {
     case "create database":
@@ -74,7 +74,7 @@ export function executeDdl(tx: Transaction, statement: DdlStatement, place: DdlC
     case "alter retention policy": {
       const path = { database: statement.database, policy: statement.name };
       const { isDefault } = statement;
-      catalog.alterPolicy(tx, path, { ...specOf(statement), isDefault, now: place.now });
+      catalog.alterPolicy(tx, path, { ...specOf(statement), isDefault, now: scope.now });
       return;
     }
     case "drop retention policy": {
@@ -83,18 +83,18 @@ export function executeDdl(tx: Transaction, statement: DdlStatement, place: DdlC
       return;
     }
     case "create continuous query":
-      return createContinuousQuery(tx, statement, place);
+      return createContinuousQuery(tx, statement, scope);
     case "drop continuous query": {
       const id = catalog.database(statement.database)?.id;
       if (id !== undefined) models.continuousQueries.remove(tx, id, statement.name);
       return;
     }
     case "create subscription":
-      return createSubscription(tx, statement, place);
+      return createSubscription(tx, statement, scope);
     case "drop subscription":
       return dropSubscription(tx, statement, models);
     case "create binding":
-      return createBinding(tx, statement, place);
+      return createBinding(tx, statement, scope);
     case "drop binding": {
       const { id } = catalog.requireDatabase(statement.database);
       if (models.bindings.remove(tx, id, statement.name)) return;
@@ -211,25 +211,25 @@ function alterMeasurement(
   if (databaseName === "") throw seriesError("INVALID_ARGUMENT", "database name required");
   const measurement = catalog.measurement(catalog.requireDatabase(databaseName), name);
   if (measurement === undefined) throw seriesError("NOT_FOUND", `measurement not found: ${name}`);
-  if (measurement.pending !== undefined && waitsForMeasurementChange(statement)) {
+  if (measurement.pending !== undefined && mustAwaitMeasurementRewrite(statement)) {
     throw seriesError("CONFLICT", `measurement ${name} is still being changed: try again`);
   }
   switch (change.kind) {
     case "drop field":
     case "rename value":
-      return beginMeasurementChange(tx, { measurement, change }, models);
+      return beginMeasurementRewrite(tx, { measurement, change }, models);
     case "rename":
       catalog.renameMeasurement(tx, measurement, change.to);
-      return renameInDefinitions(tx, models, (place) => {
-        const isIt = place.database === databaseName && place.name === name;
-        return isIt ? { ...place, name: change.to } : place;
+      return renameInQueriesAndBindings(tx, models, (scope) => {
+        const isIt = scope.database === databaseName && scope.name === name;
+        return isIt ? { ...scope, name: change.to } : scope;
       });
     case "rename field": {
-      const field = needField(measurement, change.from);
+      const field = requireField(measurement, change.from);
       return catalog.renameField(tx, measurement, { field, name: change.to });
     }
     case "set type": {
-      const field = needField(measurement, change.field);
+      const field = requireField(measurement, change.field);
       return catalog.setFieldType(tx, measurement, { field, type: fieldType[change.type] });
     }
     case "rename tag":
@@ -243,12 +243,12 @@ function alterMeasurement(
  * Returns true for an ALTER MEASUREMENT that must wait until a pending rewrite of the measurement
  * has finished.
  */
-export function waitsForMeasurementChange(statement: DdlStatement): boolean {
+export function mustAwaitMeasurementRewrite(statement: DdlStatement): boolean {
   if (statement.kind !== "alter measurement") return false;
   return ["drop field", "rename value", "rename tag"].includes(statement.change.kind);
 }
 
-function needField(measurement: Measurement, name: string): Field {
+function requireField(measurement: Measurement, name: string): Field {
   const field = measurement.field(name);
   if (field === undefined) throw seriesError("NOT_FOUND", `field not found: ${name}`);
   return field;
@@ -267,7 +267,7 @@ function describe(
     const about = describedAs(measurement.about, change);
     return models.catalog.describeMeasurement(tx, measurement, about);
   }
-  const field = needField(measurement, change.field);
+  const field = requireField(measurement, change.field);
   models.catalog.describeField(tx, measurement, { field, about: describedAs(field, change) });
 }
 

@@ -3,12 +3,12 @@
  * series. Series that become empty are removed from the index.
  */
 import type { Expression, StatementOf } from "../../../influxql/ast.ts";
-import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
+import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
+import { someSubexpression } from "../../../influxql/walk.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import { matchSeries, mentionsTime } from "../state/match-series.ts";
+import { findMatchingSeriesIds, mentionsTime } from "../state/match-series.ts";
 import { fieldsInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
 import type { FieldCondition } from "../points/point-store.ts";
@@ -31,7 +31,7 @@ export function isPartialSeriesDelete(
 }
 
 export function mentionsField(condition: Expression, measurement: Measurement): boolean {
-  return anyExpression(condition, (part) => {
+  return someSubexpression(condition, (part) => {
     return part.kind === "reference" && measurement.field(part.name) !== undefined;
   });
 }
@@ -42,7 +42,7 @@ export async function deletePoints(
   state: SeriesStatementContext,
 ): Promise<void> {
   const database = state.models.catalog.requireDatabase(state.database);
-  const { range, rest } = splitCondition(condition, { now: state.now, zone: undefined });
+  const { range, rest } = extractTimeRange(condition, { now: state.now, zone: undefined });
   const { from = TIME_MIN, to = TIME_MAX } = range;
   for (const measurement of matchingMeasurements(state, database, sources)) {
     const seriesIds = candidateSeries(measurement, rest, state);
@@ -61,13 +61,13 @@ function candidateSeries(
   condition: Expression | undefined,
   { models, view }: SeriesStatementContext,
 ): SeriesIds {
-  const place = { index: models.index, view, measurement };
+  const matchContext = { index: models.index, view, measurement };
   // Keep these as two calls: the minifier terser turns the single-expression form into a syntax
   // error.
   if (condition !== undefined && mentionsField(condition, measurement)) {
-    return matchSeries(undefined, place);
+    return findMatchingSeriesIds(undefined, matchContext);
   }
-  return matchSeries(condition, place);
+  return findMatchingSeriesIds(condition, matchContext);
 }
 
 /** Returns the condition to evaluate on each point, or undefined if it refers to no field. */

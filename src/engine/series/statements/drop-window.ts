@@ -37,14 +37,14 @@ export async function dropStorageWindow(
   const { at } = window;
   const ids = await models.points.seriesIn(at);
   const doomed = { at, isStill: () => shouldStillDrop(window, parts) };
-  const gone: number[][] = [];
+  const removedIds: number[][] = [];
   for (const measurement of models.catalog.measurements(window.database)) {
     const seriesIds = intersectIds(models.index.seriesOf(shard.tip, measurement.id), ids);
-    gone.push(await removeEmptySeries({ measurement, seriesIds, doomed }, models));
+    removedIds.push(await removeEmptySeries({ measurement, seriesIds, doomed }, models));
   }
   await models.points.withWindows(at.policyId, (tx, windows) => {
     tx.useReserve();
-    const policy = currentPolicyOf(window, parts);
+    const policy = retentionPolicyOfWindow(window, parts);
     if (policy === undefined) return;
     const policyIds = [at.policyId];
     if (shouldStillDrop(window, parts)) {
@@ -54,7 +54,7 @@ export async function dropStorageWindow(
     }
     // The window is to be kept after all, so drop only the points of series that were already
     // removed from the index.
-    else models.points.drop(tx, { policyIds, seriesIds: ascendingIds(gone.flat()) });
+    else models.points.drop(tx, { policyIds, seriesIds: ascendingIds(removedIds.flat()) });
   });
 }
 
@@ -73,12 +73,12 @@ export async function executeDropShard(id: bigint, parts: DropWindowDependencies
 }
 
 function shouldStillDrop(window: WindowToDrop, parts: DropWindowDependencies): boolean {
-  const policy = currentPolicyOf(window, parts);
+  const policy = retentionPolicyOfWindow(window, parts);
   return policy !== undefined && window.isDoomed(policy);
 }
 
 /** Returns the window's current policy, or undefined if the policy was dropped. */
-export function currentPolicyOf(
+export function retentionPolicyOfWindow(
   { at, database }: WindowToDrop,
   parts: DropWindowDependencies,
 ): RetentionPolicy | undefined {

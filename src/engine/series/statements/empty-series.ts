@@ -33,8 +33,8 @@ export async function removeEmptySeries(
     const { points } = models;
     const policyIds = policiesNow();
     const part = seriesIds.subarray(at, at + SERIES_PER_OPERATION);
-    const asked = { seriesIds: part, policyIds, but: doomed?.at };
-    const gone = await points.withEmptySeries(asked, (tx, empty) => {
+    const request = { seriesIds: part, policyIds, but: doomed?.at };
+    const removedIds = await points.withEmptySeries(request, (tx, empty) => {
       // Check again if the point store or the policies have changed, because the result may have
       // missed points.
       if (models.points !== points || String(policiesNow()) !== String(policyIds)) return undefined;
@@ -46,8 +46,8 @@ export async function removeEmptySeries(
       catalog.removeMeasurement(tx, measurement);
       return empty;
     });
-    if (gone === undefined) continue;
-    removed.push(...gone);
+    if (removedIds === undefined) continue;
+    removed.push(...removedIds);
     at += SERIES_PER_OPERATION;
   }
   return removed;

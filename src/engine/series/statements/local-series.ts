@@ -1,10 +1,10 @@
-/** Implements `SeriesSource` for db.series() in an embedded database. */
+/** Implements `SeriesBackend` for db.series() in an embedded database. */
 import { parseQuery } from "../../../influxql/parse.ts";
 import { queryInterruptedError } from "../results/query-registry.ts";
-import type { QueryEvent } from "../results/query-result.ts";
+import type { QueryResultItem } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";
-import type { SeriesSource, SeriesSourceQuery } from "./series-api.ts";
-import type { SeriesStreams } from "../standing/series-streams.ts";
+import type { SeriesBackend, SeriesBackendQuery } from "./series-api.ts";
+import type { QueryStreamManager } from "../standing/series-streams.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 
 /** The number of rows in one chunk of a result. */
@@ -13,10 +13,14 @@ export const RESULT_CHUNK_ROWS = 1000;
 export interface SeriesServices {
   readonly writes: Pick<SeriesWriteService, "write">;
   readonly queries: Pick<QueryService, "run">;
-  readonly streams: Pick<SeriesStreams, "open">;
+  readonly streams: Pick<QueryStreamManager, "open">;
 }
 
-export function localSeriesSource({ writes, queries, streams }: SeriesServices): SeriesSource {
+export function createLocalSeriesBackend({
+  writes,
+  queries,
+  streams,
+}: SeriesServices): SeriesBackend {
   return {
     write: (request) => writes.write(request),
     query: (request, signal) => runQuery(queries, request, signal),
@@ -26,9 +30,9 @@ export function localSeriesSource({ writes, queries, streams }: SeriesServices):
 
 async function* runQuery(
   queries: SeriesServices["queries"],
-  { params, ...request }: SeriesSourceQuery,
+  { params, ...request }: SeriesBackendQuery,
   signal: AbortSignal | undefined,
-): AsyncGenerator<QueryEvent, void, undefined> {
+): AsyncGenerator<QueryResultItem, void, undefined> {
   if (signal?.aborted === true) throw queryInterruptedError();
   const statements = parseQuery(request.text, params);
   const run = { ...request, statements, isReadOnly: false, chunkRows: RESULT_CHUNK_ROWS };

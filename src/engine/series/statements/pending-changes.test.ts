@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { must } from "../../../base/assert.ts";
-import { beginMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
-import { RETENTION_FIRST_CHECK_MS, RetentionEnforcer } from "./retention-enforcer.ts";
+import { beginMeasurementRewrite, measurementsWithPendingRewrites } from "./pending-changes.ts";
+import { RETENTION_FIRST_CHECK_DELAY_MS, RetentionEnforcer } from "./retention-enforcer.ts";
 import { until } from "../../../../test/support/until.ts";
 
 const lines = "m,h=a v=1,w=1i 1\nm,h=a w=2i 2\nm,h=b v=3 1\nm,h=b v=4 3\nm,h=c w=5i 1";
@@ -41,12 +41,12 @@ test("an interrupted change resumes from its stored state, and includes later wr
   ] as const;
   for (const [change, line] of steps) {
     const measurement = must(catalog.measurement(catalog.requireDatabase("db"), "m"));
-    await shard.execute((tx) => beginMeasurementChange(tx, { measurement, change }, models));
+    await shard.execute((tx) => beginMeasurementRewrite(tx, { measurement, change }, models));
     for (const each of [catalog, index]) each.rebuild(shard.tip);
     await write(line);
     const keeper = new RetentionEnforcer({ ...fixture, warn: assert.fail });
-    await fixture.clock.advance(RETENTION_FIRST_CHECK_MS);
-    await until(() => measurementsWithPendingChanges(models).length === 0);
+    await fixture.clock.advance(RETENTION_FIRST_CHECK_DELAY_MS);
+    await until(() => measurementsWithPendingRewrites(models).length === 0);
     await keeper.close();
   }
   const counts = table("time count count_1", "[[0,24001,1]]");

@@ -26,7 +26,7 @@ import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 /** The number of series that are copied and then dropped together. */
 const SERIES_PER_ROUND = 1024;
 
-export interface MeasurementChangeDependencies {
+export interface MeasurementRewriteDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly models: SeriesModels;
@@ -38,7 +38,7 @@ type LongChange = Extract<MeasurementChange, { kind: "drop field" | "rename valu
  * Records a change as pending, within the statement's operation. No other change of the measurement
  * may be pending.
  */
-export function beginMeasurementChange(
+export function beginMeasurementRewrite(
   tx: Transaction,
   { measurement, change }: { readonly measurement: Measurement; readonly change: LongChange },
   { catalog, index }: SeriesModels,
@@ -56,7 +56,7 @@ export function beginMeasurementChange(
   if (value !== to) catalog.setPending(tx, measurement, change);
 }
 
-export function measurementsWithPendingChanges({ catalog }: SeriesModels): Measurement[] {
+export function measurementsWithPendingRewrites({ catalog }: SeriesModels): Measurement[] {
   return catalog.databases.flatMap((database) => {
     return [...catalog.measurements(database)].filter(({ pending }) => pending !== undefined);
   });
@@ -68,20 +68,22 @@ const running = new WeakMap<Measurement, Promise<void>>();
  * Performs the pending change, or waits for it if it is already running. Resolves when it is
  * durable.
  */
-export function finishMeasurementChange(
+export function finishMeasurementRewrite(
   measurement: Measurement,
-  parts: MeasurementChangeDependencies,
+  parts: MeasurementRewriteDependencies,
 ): Promise<void> {
   return getOrCreate(running, measurement, () => {
-    return new ChangeWork(measurement, parts).run().finally(() => running.delete(measurement));
+    return new MeasurementRewriter(measurement, parts)
+      .run()
+      .finally(() => running.delete(measurement));
   });
 }
 
-class ChangeWork {
+class MeasurementRewriter {
   readonly #measurement: Measurement;
-  readonly #parts: MeasurementChangeDependencies;
+  readonly #parts: MeasurementRewriteDependencies;
 
-  constructor(measurement: Measurement, parts: MeasurementChangeDependencies) {
+  constructor(measurement: Measurement, parts: MeasurementRewriteDependencies) {
     this.#measurement = measurement;
     this.#parts = parts;
   }
@@ -105,20 +107,20 @@ class ChangeWork {
    * Returns false if the measurement was dropped. Throws after a rollback, which may have undone
    * any step.
    */
-  #isThere(): boolean {
+  #measurementExists(): boolean {
     const now = this.#parts.models.catalog.measurementById(this.#id);
     if (now === undefined || now === this.#measurement) return now !== undefined;
     throw new CronosError("UNAVAILABLE", "The change was interrupted, and is continued later");
   }
 
   get #policies(): readonly RetentionPolicy[] {
-    if (!this.#isThere()) return [];
+    if (!this.#measurementExists()) return [];
     return this.#parts.models.catalog.databaseById(this.#measurement.databaseId)?.policies ?? [];
   }
 
   #execute(operation: (tx: Transaction) => void): Promise<void> {
     return this.#parts.shard.execute((tx) => {
-      if (this.#isThere()) operation(tx);
+      if (this.#measurementExists()) operation(tx);
     });
   }
 

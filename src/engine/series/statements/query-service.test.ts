@@ -5,7 +5,7 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { localQueryCaller } from "../results/query-caller.ts";
 import { QUERY_EVICTION_IDLE_MS } from "../results/query-registry.ts";
-import type { QueryEvent } from "../results/query-result.ts";
+import type { QueryResultItem } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";
 
 test("run() executes nothing after a failed statement", async () => {
@@ -62,7 +62,7 @@ test("run() shows only visible databases", async () => {
 async function leaveUnread(
   queries: QueryService,
   text: string,
-): Promise<AsyncGenerator<QueryEvent>> {
+): Promise<AsyncGenerator<QueryResultItem>> {
   const place = { database: "db", policy: "", isReadOnly: false, chunkRows: 1 };
   const events = queries.run({ ...place, text, statements: parseQuery(text) });
   await events.next();
@@ -77,7 +77,7 @@ test("an idle query loses its slot and memory to other queries, and reports why"
   await assert.rejects(ask("SELECT count(v) FROM m"), { code: "OVERLOADED" });
   await clock.advance(QUERY_EVICTION_IDLE_MS);
   assert.match(await ask("SELECT v FROM m"), /^"series"/);
-  const rest: QueryEvent[] = [];
+  const rest: QueryResultItem[] = [];
   for await (const event of events) rest.push(event);
   const error = "query aborted to make room for others: its result was not read for 5s";
   assert.deepEqual(rest, [

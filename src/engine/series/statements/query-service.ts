@@ -11,36 +11,36 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printStatement, redactedQueryText } from "../../../influxql/print-statement.ts";
-import { MemoryScope } from "../../../influxql/memory-account.ts";
+import { ScopedMemoryAccount } from "../../../influxql/memory-account.ts";
 import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import { databasesAccessedBy } from "../access/series-privileges.ts";
 import type { QueryLimits } from "../../common/settings.ts";
-import { executeDdl, isDdlStatement, waitsForMeasurementChange } from "./define.ts";
+import { executeDdl, isDdlStatement, mustAwaitMeasurementRewrite } from "./define.ts";
 import type { DdlStatement, DdlStatementKind } from "./define.ts";
 import { deletePoints, isPartialSeriesDelete } from "./delete-points.ts";
-import type { AccessStatementDependencies } from "./user-statements.ts";
+import type { AccessControlDependencies } from "./user-statements.ts";
 import {
-  isAccessStatement,
-  executeAccessStatement,
-  auditAccessStatement,
+  isAccessControlStatement,
+  executeAccessControlStatement,
+  auditAccessControlStatement,
 } from "./user-statements.ts";
 import { localQueryCaller } from "../results/query-caller.ts";
-import type { QueryMemory } from "../results/query-memory.ts";
+import type { QueryMemoryBudget } from "../results/query-memory.ts";
 import { QueryRegistry } from "../results/query-registry.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
 import { QueryScheduler } from "../results/query-scheduler.ts";
-import type { StatementMessage, QueryEvent, ResultSeries } from "../results/query-result.ts";
+import type { StatementMessage, QueryResultItem, ResultSeries } from "../results/query-result.ts";
 import { executeDropShard } from "./drop-window.ts";
 import { isSeriesRemoval, executeSeriesRemoval } from "./remove.ts";
 import { mayBreakContinuousQueries } from "./continuous-query-warnings.ts";
 import type { SeriesStatementContext, ShowContext } from "../state/statement-context.ts";
-import { retentionWarnings } from "../show/retention-notes.ts";
+import { shortenedRetentionWarnings } from "../show/retention-notes.ts";
 import { executeShow } from "../show/show.ts";
-import type { SeriesTaskStatusSource, StatsModule } from "../show/show-server.ts";
-import type { ShardPointViews } from "../points/point-views.ts";
+import type { SeriesTaskStatusSource, ModuleStatistics } from "../show/show-server.ts";
+import type { ShardPointSnapshots } from "../points/point-views.ts";
 import type { PausableSteps } from "../state/steps.ts";
-import { StepAwaiter } from "../state/steps.ts";
-import { finishMeasurementChange } from "./pending-changes.ts";
+import { GeneratorPromiseAwaiter } from "../state/steps.ts";
+import { finishMeasurementRewrite } from "./pending-changes.ts";
 import { rejectOnAbort } from "../points/shard-views.ts";
 import { SelectStatementRunner } from "./select-statements.ts";
 import type { SelectStatementDependencies } from "./select-statements.ts";
@@ -54,12 +54,12 @@ const BUFFERED_CELL_BYTES = 64;
 const SLICE_MS = 5;
 
 export interface QueryServiceOptions extends SelectStatementDependencies {
-  readonly access: AccessStatementDependencies;
+  readonly access: AccessControlDependencies;
   /** The memory budget that all queries share. */
-  readonly memory: QueryMemory;
+  readonly memory: QueryMemoryBudget;
   /** These two functions supply the results of SHOW STATS and SHOW DIAGNOSTICS. */
-  readonly stats: () => readonly StatsModule[];
-  readonly diagnostics: () => readonly StatsModule[];
+  readonly stats: () => readonly ModuleStatistics[];
+  readonly diagnostics: () => readonly ModuleStatistics[];
   /** Executes RUN CONTINUOUS QUERY. */
   readonly runContinuous?: (statement: StatementOf<"run continuous query">) => Promise<void>;
   /** Supplies the owners and the status of background tasks for SHOW statements. */
@@ -92,7 +92,7 @@ export class QueryService {
    * Runs the statements. Throws only if too many queries are running; all other errors are reported
    * as events.
    */
-  async *run(request: QueryRequest): AsyncGenerator<QueryEvent, void, undefined> {
+  async *run(request: QueryRequest): AsyncGenerator<QueryResultItem, void, undefined> {
     const { statements, database, signal, asker = localQueryCaller } = request;
     const info = {
       text: redactedQueryText(request.text, statements),
@@ -103,7 +103,7 @@ export class QueryService {
       databases: databasesAccessedBy(statements, database),
     };
     const started = this.registry.start(info, signal);
-    const memory = new MemoryScope(this.#options.memory);
+    const memory = new ScopedMemoryAccount(this.#options.memory);
     const events = this.#runStatements(request, started.query, memory);
     const drop = (): void => {
       memory.end();
@@ -134,7 +134,7 @@ export class QueryService {
     request: QueryRequest,
     query: RunningQuery,
     memory: MemoryAccount,
-  ): AsyncGenerator<QueryEvent, void, undefined> {
+  ): AsyncGenerator<QueryResultItem, void, undefined> {
     const pause = this.#scheduler.join();
     let hasFailed = false;
     for (const [statementId, statement] of request.statements.entries()) {
@@ -158,7 +158,7 @@ export class QueryService {
           isEmpty = false;
           yield { kind: "series", statementId, series };
         }
-        messages.push(...retentionWarnings(statement, this.#stateOf(request)));
+        messages.push(...shortenedRetentionWarnings(statement, this.#stateOf(request)));
       } catch (thrown) {
         error = clientErrorOf(thrown);
         hasFailed = true;
@@ -189,12 +189,12 @@ export class QueryService {
     if (statement.kind === "explain") return yield* this.#selects.explain(statement, run);
     if (statement.kind === "kill query") return this.registry.kill(statement.id);
     const { shard, models, access, runContinuous } = this.#options;
-    if (isAccessStatement(statement)) {
-      const answer = await executeAccessStatement(statement, {
+    if (isAccessControlStatement(statement)) {
+      const answer = await executeAccessControlStatement(statement, {
         ...access,
         database: request.database,
       });
-      await auditAccessStatement(statement, access, request.asker);
+      await auditAccessControlStatement(statement, access, request.asker);
       if (answer !== undefined) yield answer;
       return;
     }
@@ -203,15 +203,15 @@ export class QueryService {
     }
     if (isDdlStatement(statement)) {
       const { database, asker } = request;
-      if (waitsForMeasurementChange(statement)) await this.#finishChange(statement, run);
+      if (mustAwaitMeasurementRewrite(statement)) await this.#finishRewrite(statement, run);
       await shard.execute((tx) => {
         if (statement.kind.startsWith("drop ")) tx.useReserve();
         const { now } = this.#stateOf(request);
-        const place = { models, database, user: asker?.user, now, record: shard.nextIndex };
-        executeDdl(tx, statement, place);
+        const ddlContext = { models, database, user: asker?.user, now, record: shard.nextIndex };
+        executeDdl(tx, statement, ddlContext);
       });
       this.#options.onDefined?.(statement.kind);
-      if (waitsForMeasurementChange(statement)) await this.#finishChange(statement, run);
+      if (mustAwaitMeasurementRewrite(statement)) await this.#finishRewrite(statement, run);
       if (mayBreakContinuousQueries(statement)) this.#selects.addDefinitionWarnings(statement, run);
       return;
     }
@@ -236,7 +236,7 @@ export class QueryService {
    * Waits for the measurement's pending change. If the query is aborted, the change continues in
    * the background.
    */
-  async #finishChange(
+  async #finishRewrite(
     statement: DdlStatement,
     { request, query }: RunningStatement,
   ): Promise<void> {
@@ -245,7 +245,7 @@ export class QueryService {
     const database = catalog.database(statement.database || request.database);
     const measurement = database && catalog.measurement(database, statement.name);
     if (measurement?.pending === undefined) return;
-    await rejectOnAbort(finishMeasurementChange(measurement, this.#options), query.signal);
+    await rejectOnAbort(finishMeasurementRewrite(measurement, this.#options), query.signal);
   }
 
   /** Runs steps to completion, yielding after each time slice. Throws if the query is aborted. */
@@ -267,8 +267,8 @@ export class QueryService {
   ): AsyncGenerator<ResultSeries, void, undefined> {
     const { clock, shard, models } = this.#options;
     const snapshot = shard.snapshot();
-    const waits = new StepAwaiter();
-    let views: Promise<ShardPointViews> | undefined;
+    const waits = new GeneratorPromiseAwaiter();
+    let views: Promise<ShardPointSnapshots> | undefined;
     try {
       const state: ShowContext = {
         ...this.#stateOf(request),
@@ -327,7 +327,7 @@ function* abortedEndEvents(
   { statements }: QueryRequest,
   failed: number,
   failure: ReturnType<typeof clientErrorOf>,
-): Generator<QueryEvent> {
+): Generator<QueryResultItem> {
   for (let statementId = failed; statementId < statements.length; statementId++) {
     const error = statementId === failed ? failure : { error: "not executed" };
     yield { kind: "end", statementId, messages: [], ...error };

@@ -4,7 +4,7 @@
  */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { Expression, Statement, StatementOf } from "../../../influxql/ast.ts";
-import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
+import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { databaseNotFound, seriesError } from "../../../models/series/catalog/series-error.ts";
@@ -12,7 +12,7 @@ import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { subtractIds } from "../../../models/series/index/series-ids.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { matchSeriesInSteps, mentionsTime } from "../state/match-series.ts";
+import { findMatchingSeriesIdsPausable, mentionsTime } from "../state/match-series.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { matchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
@@ -61,7 +61,7 @@ export async function executeSeriesRemoval(
     throw seriesError("INVALID_ARGUMENT", message);
   }
   // Validate the condition even if there is nothing to remove.
-  splitCondition(condition, { now: state.now, zone: undefined });
+  extractTimeRange(condition, { now: state.now, zone: undefined });
   const measurements = matchingMeasurements(state, database, sources);
   for (const measurement of measurements) refuseFields(condition, measurement);
   for (const measurement of measurements) {
@@ -81,7 +81,9 @@ async function seriesToRemove(
 ): Promise<SeriesIds> {
   const view = shard.snapshot();
   try {
-    return await run(matchSeriesInSteps(condition, { index: models.index, view, measurement }));
+    return await run(
+      findMatchingSeriesIdsPausable(condition, { index: models.index, view, measurement }),
+    );
   } finally {
     view.release();
   }

@@ -5,7 +5,7 @@
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { renameInDefinitions } from "./rename-in-definitions.ts";
+import { renameInQueriesAndBindings } from "./rename-in-definitions.ts";
 
 /** Throws if the database does not exist, or if the new name is in use. */
 export function renameDatabase(
@@ -14,7 +14,9 @@ export function renameDatabase(
   models: SeriesModels,
 ): void {
   models.catalog.renameDatabase(tx, name, newName);
-  renameInDefinitions(tx, models, (place) => {
-    return place.database === name ? { ...place, database: newName } : place;
+  renameInQueriesAndBindings(tx, models, (qualifiedName) => {
+    return qualifiedName.database === name
+      ? { ...qualifiedName, database: newName }
+      : qualifiedName;
   });
 }

@@ -16,7 +16,7 @@ interface QualifiedName {
 
 export type QualifiedNameMapper = (place: QualifiedName) => QualifiedName;
 
-export function renameInDefinitions(
+export function renameInQueriesAndBindings(
   tx: Transaction,
   { continuousQueries, bindings }: SeriesModels,
   rename: QualifiedNameMapper,

@@ -4,7 +4,7 @@ import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
 import {
   RETENTION_CHECK_INTERVAL_MS,
-  RETENTION_FIRST_CHECK_MS,
+  RETENTION_FIRST_CHECK_DELAY_MS,
   RetentionEnforcer,
 } from "./retention-enforcer.ts";
 
@@ -69,7 +69,7 @@ test("RetentionEnforcer checks soon after it starts and by itself every half hou
   await clock.advance(4 * HOUR_MS);
   const keeper = new RetentionEnforcer({ shard, clock, models, warn: (text) => assert.fail(text) });
   t.after(() => keeper.close());
-  await clock.advance(RETENTION_FIRST_CHECK_MS);
+  await clock.advance(RETENTION_FIRST_CHECK_DELAY_MS);
   await keeper.idle();
   await shard.flush();
   assert.match(await known(), / 0$/);

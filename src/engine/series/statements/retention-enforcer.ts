@@ -12,17 +12,17 @@ import { HOUR_NS_BIG, MILLISECOND_NS } from "../../../models/series/catalog/seri
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
-import { dropStorageWindow, currentPolicyOf } from "./drop-window.ts";
+import { dropStorageWindow, retentionPolicyOfWindow } from "./drop-window.ts";
 import type { WindowToDrop } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { finishMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
+import { finishMeasurementRewrite, measurementsWithPendingRewrites } from "./pending-changes.ts";
 
 /**
  * The interval between checks for expired data. After startup or a policy change,
- * `RETENTION_FIRST_CHECK_MS` applies instead.
+ * `RETENTION_FIRST_CHECK_DELAY_MS` applies instead.
  */
 export const RETENTION_CHECK_INTERVAL_MS = 30 * 60_000;
-export const RETENTION_FIRST_CHECK_MS = 1000;
+export const RETENTION_FIRST_CHECK_DELAY_MS = 1000;
 
 export interface RetentionEnforcerOptions {
   readonly shard: Shard;
@@ -40,12 +40,12 @@ export class RetentionEnforcer {
   /** Schedules the first check. */
   constructor(options: RetentionEnforcerOptions) {
     this.#options = options;
-    this.#arm(RETENTION_FIRST_CHECK_MS);
+    this.#arm(RETENTION_FIRST_CHECK_DELAY_MS);
   }
 
   /** Schedules an early check. Must be called when a policy is created or changed. */
   changed(): void {
-    this.#arm(RETENTION_FIRST_CHECK_MS);
+    this.#arm(RETENTION_FIRST_CHECK_DELAY_MS);
   }
 
   /** Drops all expired windows, and resolves when that is durable. */
@@ -67,11 +67,11 @@ export class RetentionEnforcer {
   #arm(delayMs: number): void {
     this.#timer?.cancel();
     if (this.#isClosed) return;
-    if (!this.#hasLimits() && measurementsWithPendingChanges(this.#options.models).length === 0)
+    if (!this.#hasLimits() && measurementsWithPendingRewrites(this.#options.models).length === 0)
       return;
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#arm(RETENTION_CHECK_INTERVAL_MS);
-      this.#continueChanges();
+      this.#resumeRewrites();
       this.check().catch((error: unknown) => {
         if (this.#isClosed) return;
         const { message } = toCronosError(error);
@@ -102,9 +102,9 @@ export class RetentionEnforcer {
    * Resumes pending measurement changes. close() does not wait for them, because they may take long
    * and stop with the shard.
    */
-  #continueChanges(): void {
-    for (const measurement of measurementsWithPendingChanges(this.#options.models)) {
-      finishMeasurementChange(measurement, this.#options).catch((error: unknown) => {
+  #resumeRewrites(): void {
+    for (const measurement of measurementsWithPendingRewrites(this.#options.models)) {
+      finishMeasurementRewrite(measurement, this.#options).catch((error: unknown) => {
         if (this.#isClosed) return;
         const { message } = toCronosError(error);
         this.#options.warn(`ALTER MEASUREMENT ${measurement.name} is not finished: ${message}`);
@@ -120,7 +120,7 @@ export class RetentionEnforcer {
     const { shard, models } = this.#options;
     return shard.execute((tx) => {
       tx.useReserve();
-      const policy = currentPolicyOf(window, this.#options);
+      const policy = retentionPolicyOfWindow(window, this.#options);
       if (policy === undefined || !window.isDoomed(policy)) return;
       models.catalog.recordRetentionCutoff(tx, policy.id, endOf(policy, window.at.startHour));
     });

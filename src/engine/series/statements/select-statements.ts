@@ -7,7 +7,7 @@ import { must } from "../../../base/assert.ts";
 import type { SelectStatement, Statement } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import type { SelectContext, SelectLimits, SeriesChunk } from "../../../influxql/result.ts";
-import type { SelectData } from "../../../influxql/select-data.ts";
+import type { SelectDataSource } from "../../../influxql/select-data.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -15,15 +15,15 @@ import type { QueryLimits } from "../../common/settings.ts";
 import type { DdlStatement } from "./define.ts";
 import { explainSelect } from "../show/explain.ts";
 import { writeSelectInto, selectIntoResult } from "../results/into.ts";
-import type { WriteLines } from "../results/into.ts";
-import { ReadCounters } from "../results/read-counters.ts";
+import type { LineProtocolWriter } from "../results/into.ts";
+import { QueryReadCounters } from "../results/read-counters.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { resultTable } from "../results/query-result.ts";
+import { createResultTable } from "../results/query-result.ts";
 import { continuousQueryWarnings } from "./continuous-query-warnings.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { openSelectSnapshot, openLocalSelectData } from "../state/select-snapshot.ts";
+import { openSelectSnapshot, openLocalDataSource } from "../state/select-snapshot.ts";
 import { TagCache } from "../state/stored-select-data.ts";
-import type { StoredSelectData } from "../state/stored-select-data.ts";
+import type { StorageDataSource } from "../state/stored-select-data.ts";
 import { statementPacingContext } from "./statement-run.ts";
 import type { QueryRequest, RunningStatement } from "./statement-run.ts";
 
@@ -38,7 +38,7 @@ export interface SelectStatementDependencies {
   readonly random: Random;
   readonly models: SeriesModels;
   readonly select: SelectExecutor;
-  readonly write: WriteLines;
+  readonly write: LineProtocolWriter;
   readonly limits: QueryLimits;
 }
 
@@ -72,7 +72,7 @@ export class SelectStatementRunner {
   ): AsyncGenerator<ResultSeries, void, undefined> {
     if (!isAnalyze) {
       const lines = await this.#plan(select, run);
-      yield resultTable(
+      yield createResultTable(
         ["QUERY PLAN"],
         lines.map((line) => [line]),
       );
@@ -82,7 +82,7 @@ export class SelectStatementRunner {
     const started = clock.monotonic();
     await this.#plan(select, run);
     const planned = clock.monotonic();
-    const counters = new ReadCounters();
+    const counters = new QueryReadCounters();
     let rows = 0;
     let series = 0;
     for await (const chunk of this.#chunks(select, run, { counters })) {
@@ -105,7 +105,7 @@ export class SelectStatementRunner {
       `        ├── series: ${series}`,
       `        └── rows: ${rows}`,
     ];
-    yield resultTable(
+    yield createResultTable(
       ["EXPLAIN ANALYZE"],
       lines.map((line) => [line]),
     );
@@ -117,7 +117,7 @@ export class SelectStatementRunner {
    */
   addDefinitionWarnings(statement: DdlStatement, run: RunningStatement): void {
     const { shard, models } = this.#options;
-    const data = openLocalSelectData({ shard, models, tags: this.#tags });
+    const data = openLocalDataSource({ shard, models, tags: this.#tags });
     try {
       for (const text of continuousQueryWarnings(statement, models, this.#contextOf(run, data))) {
         run.messages.push({ level: "warning", text });
@@ -145,7 +145,10 @@ export class SelectStatementRunner {
   async *#chunks(
     statement: SelectStatement,
     run: RunningStatement,
-    { counters, rowsMax = 0 }: { readonly counters?: ReadCounters; readonly rowsMax?: number } = {},
+    {
+      counters,
+      rowsMax = 0,
+    }: { readonly counters?: QueryReadCounters; readonly rowsMax?: number } = {},
   ): AsyncGenerator<SeriesChunk, void, undefined> {
     const { shard, models } = this.#options;
     const opening = openSelectSnapshot(
@@ -176,9 +179,9 @@ export class SelectStatementRunner {
   async #plan(select: SelectStatement, run: RunningStatement): Promise<readonly string[]> {
     const { shard, models } = this.#options;
     const views = await models.points.views(statementPacingContext(run, this.#options.clock));
-    let data: StoredSelectData | undefined;
+    let data: StorageDataSource | undefined;
     try {
-      data = openLocalSelectData({ shard, models, tags: this.#tags });
+      data = openLocalDataSource({ shard, models, tags: this.#tags });
       const policies = models.catalog.databases.flatMap((database) => database.policies);
       const windowHours = (policyId: number): number =>
         must(policies.find(({ id }) => id === policyId)).windowHours;
@@ -192,7 +195,7 @@ export class SelectStatementRunner {
 
   #contextOf(
     run: RunningStatement,
-    data: SelectData,
+    data: SelectDataSource,
     shards?: SelectContext["shards"],
   ): SelectContext {
     const { request, memory, messages } = run;

@@ -1,6 +1,6 @@
 /**
  * The library's time-series interface: db.series() and its counterpart in db.transact(). Embedded
- * and remote databases share this code, and differ only in their `SeriesSource`.
+ * and remote databases share this code, and differ only in their `SeriesBackend`.
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -11,14 +11,14 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ApiKeyInfo, NewApiKey } from "../access/series-keys.ts";
 import type { Point } from "../results/point-lines.ts";
 import { encodeLineProtocol, pointsToLineProtocol } from "../results/point-lines.ts";
-import type { QueryEvent, ResultSeries } from "../results/query-result.ts";
+import type { QueryResultItem, ResultSeries } from "../results/query-result.ts";
 import {
   RowObjectConverter,
   collectResultSeries,
   streamResultRows,
 } from "../results/series-rows.ts";
 import type { SeriesResult, SeriesRow, SeriesTimes } from "../results/series-rows.ts";
-import type { StreamRequest } from "../standing/series-streams.ts";
+import type { QueryStreamRequest } from "../standing/series-streams.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../results/write-service.ts";
 
 /** How points are written. */
@@ -146,9 +146,9 @@ export interface SeriesScope {
 }
 
 /** The outcome of a write. */
-export type WriteOutcome = Pick<WriteReport, "message" | "stored" | "dropped" | "unreadable">;
+export type PointWriteOutcome = Pick<WriteReport, "message" | "stored" | "dropped" | "unreadable">;
 
-export interface SeriesSourceQuery {
+export interface SeriesBackendQuery {
   readonly text: string;
   readonly params: Readonly<Record<string, SeriesParameter>>;
   readonly database: string;
@@ -156,35 +156,35 @@ export interface SeriesSourceQuery {
   readonly policy: string;
 }
 
-export type SeriesSourceStreamRequest = SeriesSourceQuery & Pick<StreamRequest, "token">;
+export type SeriesBackendStreamRequest = SeriesBackendQuery & Pick<QueryStreamRequest, "token">;
 
-export type SeriesSourceStreamItem =
+export type SeriesBackendStreamItem =
   | { readonly kind: "rows"; readonly chunk: ResultSeries; readonly token: string }
   | { readonly kind: "gap"; readonly token: string };
 
 /** The backend of `SeriesApi`: either this process's services or a connection to a server. */
-export interface SeriesSource {
+export interface SeriesBackend {
   /**
    * Writes lines. If they are still being encoded, `request` is a promise, and the write already
    * counts as started.
    */
-  write(request: LineWriteRequest | Promise<LineWriteRequest>): Promise<WriteOutcome>;
-  query(request: SeriesSourceQuery, signal?: AbortSignal): AsyncIterable<QueryEvent>;
+  write(request: LineWriteRequest | Promise<LineWriteRequest>): Promise<PointWriteOutcome>;
+  query(request: SeriesBackendQuery, signal?: AbortSignal): AsyncIterable<QueryResultItem>;
   /** Resolves when the stream is open and will see all later writes. */
   stream(
-    request: SeriesSourceStreamRequest,
-  ): Promise<AsyncIterableIterator<SeriesSourceStreamItem, undefined>>;
+    request: SeriesBackendStreamRequest,
+  ): Promise<AsyncIterableIterator<SeriesBackendStreamItem, undefined>>;
 }
 
-export function createSeriesApi(source: SeriesSource, database: string): SeriesApi {
-  const asked = (
+export function createSeriesApi(source: SeriesBackend, database: string): SeriesApi {
+  const buildRequest = (
     text: string,
     { params = {}, policy = "" }: SeriesQueryOptions,
-  ): SeriesSourceQuery => {
+  ): SeriesBackendQuery => {
     return { text, params, database, policy };
   };
   const run: RunStatement = async (statement) => {
-    const request = asked(printStatement(statement), {});
+    const request = buildRequest(printStatement(statement), {});
     const results = await collectResultSeries<SeriesRow>(source.query(request));
     return results.flatMap(({ rows }) => rows);
   };
@@ -192,22 +192,25 @@ export function createSeriesApi(source: SeriesSource, database: string): SeriesA
     write: async (input, options) => {
       const isGiven = isBytes(input) || typeof input === "string";
       const request = isGiven
-        ? lineWriteRequestOf(database, input, options)
+        ? buildLineWriteRequest(database, input, options)
         : encodeLineProtocol(input).then((lines) => {
-            return lineWriteRequestOf(database, lines, { ...options, precision: "n" });
+            return buildLineWriteRequest(database, lines, { ...options, precision: "n" });
           });
       throwIfPointsRejected(await source.write(request));
     },
     query: (text, options = {}) => {
-      const events = source.query(asked(text, options), options.signal);
+      const events = source.query(buildRequest(text, options), options.signal);
       return collectResultSeries(events, options.times);
     },
     rows: (text, options = {}) => {
-      return streamResultRows(source.query(asked(text, options), options.signal), options.times);
+      return streamResultRows(
+        source.query(buildRequest(text, options), options.signal),
+        options.times,
+      );
     },
     stream: async <Row>(text: string, { token, ...options }: SeriesStreamOptions = {}) => {
       const resumed = token === undefined ? {} : { token };
-      const items = await source.stream({ ...asked(text, options), ...resumed });
+      const items = await source.stream({ ...buildRequest(text, options), ...resumed });
       return streamedRows<Row>(items, options.times);
     },
     createDatabase: async () => {
@@ -247,7 +250,7 @@ function keysApi(run: RunStatement, database: string): SeriesKeysApi {
 }
 
 function streamedRows<Row>(
-  items: AsyncIterableIterator<SeriesSourceStreamItem, undefined>,
+  items: AsyncIterableIterator<SeriesBackendStreamItem, undefined>,
   times: SeriesTimes | undefined,
 ): AsyncIterableIterator<StreamedRows<Row>, undefined> {
   const reader = new RowObjectConverter<Row>(times);
@@ -273,20 +276,20 @@ function streamedRows<Row>(
   return iterator;
 }
 
-export function createSeriesScope(
+export function createTransactionSeriesApi(
   tx: Transaction,
   service: SeriesWriteService,
   database: string,
 ): SeriesScope {
   return {
     write: (input, options) => {
-      const request = lineWriteRequestOf(database, input, options);
+      const request = buildLineWriteRequest(database, input, options);
       tx.savepoint(() => throwIfPointsRejected(service.writeIn(tx, request)));
     },
   };
 }
 
-export function lineWriteRequestOf(
+export function buildLineWriteRequest(
   database: string,
   input: SeriesInput,
   options: SeriesWriteOptions = {},
@@ -301,7 +304,7 @@ export function throwIfPointsRejected({
   stored,
   dropped,
   unreadable,
-}: WriteOutcome): void {
+}: PointWriteOutcome): void {
   if (message === undefined) return;
   throw new CronosError("INVALID_ARGUMENT", message, { details: { stored, dropped, unreadable } });
 }

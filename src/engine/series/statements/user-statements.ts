@@ -4,11 +4,11 @@ import { printStatement } from "../../../influxql/print-statement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { AuditLog } from "../../auth/audit-log.ts";
 import { toBinaryString } from "../../auth/binary.ts";
-import type { SeriesApiKeys } from "../access/series-keys.ts";
-import type { SeriesUsers } from "../access/series-users.ts";
+import type { SeriesApiKeyStore } from "../access/series-keys.ts";
+import type { SeriesUserManager } from "../access/series-users.ts";
 import type { QueryCaller } from "../results/query-caller.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { resultTable } from "../results/query-result.ts";
+import { createResultTable } from "../results/query-result.ts";
 
 const kinds = [
   "create user",
@@ -26,22 +26,24 @@ const kinds = [
 ] as const satisfies readonly Statement["kind"][];
 
 /** The statements that this file executes. */
-export type AccessStatement = StatementOf<(typeof kinds)[number]>;
+export type AccessControlStatement = StatementOf<(typeof kinds)[number]>;
 
 const managingKinds: ReadonlySet<Statement["kind"]> = new Set(kinds);
 
-export function isAccessStatement(statement: Statement): statement is AccessStatement {
+export function isAccessControlStatement(
+  statement: Statement,
+): statement is AccessControlStatement {
   return managingKinds.has(statement.kind);
 }
 
-export interface AccessStatementDependencies {
-  readonly users: SeriesUsers;
-  readonly keys: SeriesApiKeys;
+export interface AccessControlDependencies {
+  readonly users: SeriesUserManager;
+  readonly keys: SeriesApiKeyStore;
   /** The audit log. If omitted, changes are not audited. */
   readonly changes?: AuditLog;
 }
 
-const operations: Partial<Readonly<Record<AccessStatement["kind"], string>>> = {
+const operations: Partial<Readonly<Record<AccessControlStatement["kind"], string>>> = {
   "create user": "created the user",
   "drop user": "deleted the user",
   "set password": "changed the password",
@@ -54,24 +56,24 @@ const operations: Partial<Readonly<Record<AccessStatement["kind"], string>>> = {
 };
 
 /** Records a change and its author in the audit log. printStatement() redacts passwords. */
-export async function auditAccessStatement(
-  statement: AccessStatement,
-  { changes }: AccessStatementDependencies,
-  asker: QueryCaller | undefined,
+export async function auditAccessControlStatement(
+  statement: AccessControlStatement,
+  { changes }: AccessControlDependencies,
+  caller: QueryCaller | undefined,
 ): Promise<void> {
   const operation = operations[statement.kind];
-  if (operation === undefined || asker?.label === undefined) return;
+  if (operation === undefined || caller?.label === undefined) return;
   const detail = printStatement(statement);
-  await changes?.record({ name: toBinaryString(asker.label) }, { operation, detail });
+  await changes?.record({ name: toBinaryString(caller.label) }, { operation, detail });
 }
 
 /**
  * Executes a statement, and resolves with its result when it is durable. `database` is the default
  * for SHOW API KEYS.
  */
-export async function executeAccessStatement(
-  statement: AccessStatement,
-  { users, keys, database }: AccessStatementDependencies & { readonly database: string },
+export async function executeAccessControlStatement(
+  statement: AccessControlStatement,
+  { users, keys, database }: AccessControlDependencies & { readonly database: string },
 ): Promise<ResultSeries | undefined> {
   switch (statement.kind) {
     case "create user":
@@ -105,32 +107,32 @@ export async function executeAccessStatement(
 
 async function createKey(
   { name, database, access, pattern }: StatementOf<"create api key">,
-  keys: SeriesApiKeys,
+  keys: SeriesApiKeyStore,
 ): Promise<ResultSeries> {
   const limit = pattern === undefined ? {} : { pattern: pattern.source };
   const key = await keys.create({ name, database, access, ...limit });
-  return resultTable(["name", "key"], [[name, key]]);
+  return createResultTable(["name", "key"], [[name, key]]);
 }
 
 function showAccess(
   statement: StatementOf<"show users" | "show grants" | "show api keys">,
-  { users, keys, database }: AccessStatementDependencies & { readonly database: string },
+  { users, keys, database }: AccessControlDependencies & { readonly database: string },
 ): ResultSeries {
   switch (statement.kind) {
     case "show users":
-      return resultTable(
+      return createResultTable(
         ["user", "admin"],
         users.list().map(({ name, isAdmin }) => [name, isAdmin]),
       );
     case "show grants":
-      return resultTable(["database", "privilege"], users.grants(statement.user));
+      return createResultTable(["database", "privilege"], users.grants(statement.user));
     case "show api keys": {
       const name = statement.database === "" ? database : statement.database;
       if (name === "") throw seriesError("INVALID_ARGUMENT", "database name required");
       const rows = keys.list(name).map(({ name: key, access, pattern, created }) => {
         return [key, access, pattern ?? null, new Date(created).toISOString()];
       });
-      return resultTable(["name", "privilege", "pattern", "created"], rows);
+      return createResultTable(["name", "privilege", "pattern", "created"], rows);
     }
   }
 }

@@ -2,13 +2,13 @@
 import type { Call, Expression } from "../../ast.ts";
 import { formatDuration } from "../../duration.ts";
 import { functionTraitsOf, functionNames } from "../../functions/function-traits.ts";
-import { isIndicator } from "../../functions/technical-analysis.ts";
+import { isTechnicalIndicator } from "../../functions/technical-analysis.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
 import { goTypeNameOf } from "./time-condition.ts";
 
 /** The information that is collected about a statement's columns while they are checked. */
-export interface CallCheckState {
+export interface FunctionCallCheckState {
   /** All calls, except nested calls and math functions. */
   calls: Call[];
   isOnlySelectors: boolean;
@@ -23,16 +23,20 @@ export interface CallCheckState {
 }
 
 /** Validates a call other than a math function, and records it in `state`. */
-export function checkCall(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+export function checkFunctionCall(
+  call: Call,
+  state: FunctionCallCheckState,
+  allowsWildcard: boolean,
+): void {
   state.calls.push(call);
   const { name } = call;
   const checker = Object.hasOwn(checkers, name) ? checkers[name] : undefined;
   if (checker !== undefined) checker(call, state, allowsWildcard);
-  else if (isIndicator(name)) checkIndicator(call, state, allowsWildcard);
+  else if (isTechnicalIndicator(name)) checkIndicator(call, state, allowsWildcard);
   else checkSimple(call, state, allowsWildcard);
 }
 
-type Checker = (call: Call, state: CallCheckState, allowsWildcard: boolean) => void;
+type Checker = (call: Call, state: FunctionCallCheckState, allowsWildcard: boolean) => void;
 
 const checkers: Readonly<Record<string, Checker>> = {
   percentile: checkPercentile,
@@ -73,7 +77,7 @@ function expectCounts(call: Call, least: number, most: number): void {
 }
 
 /** Checks that the first argument is a field, a wildcard or a regex. */
-function checkSymbol(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkSymbol(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   const symbol = call.args[0];
   switch (symbol?.kind) {
     case "reference":
@@ -91,7 +95,7 @@ function checkSymbol(call: Call, state: CallCheckState, allowsWildcard: boolean)
   }
 }
 
-function checkSimple(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkSimple(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   if (!functionNames.includes(call.name)) fail(`undefined function ${call.name}()`);
   if (functionTraitsOf(call).kind !== "selector") state.isOnlySelectors = false;
   expectCount(call, 1);
@@ -103,7 +107,7 @@ function checkSimple(call: Call, state: CallCheckState, allowsWildcard: boolean)
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkDistinct(call: Call, state: CallCheckState, isNested: boolean): void {
+function checkDistinct(call: Call, state: FunctionCallCheckState, isNested: boolean): void {
   if (call.args.length === 0) fail("distinct function requires at least one argument");
   if (call.args.length !== 1) fail("distinct function can only have one argument");
   if (call.args[0]?.kind !== "reference") fail("expected field argument in distinct()");
@@ -111,14 +115,14 @@ function checkDistinct(call: Call, state: CallCheckState, isNested: boolean): vo
   state.isOnlySelectors = false;
 }
 
-function checkPercentile(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkPercentile(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   expectCount(call, 2);
   const kind = call.args[1]?.kind;
   if (kind !== "integer" && kind !== "number") fail("expected float argument in percentile()");
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkSample(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkSample(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   expectCount(call, 2);
   const size = call.args[1];
   if (size?.kind !== "integer") fail("expected integer argument in sample()");
@@ -126,7 +130,7 @@ function checkSample(call: Call, state: CallCheckState, allowsWildcard: boolean)
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkTop(call: Call, state: CallCheckState): void {
+function checkTop(call: Call, state: FunctionCallCheckState): void {
   const { name, args } = call;
   if (state.topOrBottom !== "") {
     fail(`selector function ${state.topOrBottom}() cannot be combined with other functions`);
@@ -159,7 +163,11 @@ function textOf(expression: Expression | undefined): string {
 }
 
 /** Checks a transformation's argument: a field, or a nested call if there is a GROUP BY time. */
-function checkStream(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkTransformArgument(
+  call: Call,
+  state: FunctionCallCheckState,
+  allowsWildcard: boolean,
+): void {
   state.isOnlySelectors = false;
   const arg = call.args[0];
   if (arg?.kind === "call") {
@@ -173,13 +181,13 @@ function checkStream(call: Call, state: CallCheckState, allowsWildcard: boolean)
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkNested(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkNested(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   if (call.name === "histogram") fail("histogram() cannot be used inside another function");
   if (call.name === "distinct") checkDistinct(call, state, true);
-  else checkCall(call, { ...state, calls: [] }, allowsWildcard);
+  else checkFunctionCall(call, { ...state, calls: [] }, allowsWildcard);
 }
 
-function checkDerivative(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkDerivative(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   expectCounts(call, 1, 2);
   const unit = call.args[1];
   if (unit !== undefined) {
@@ -188,15 +196,19 @@ function checkDerivative(call: Call, state: CallCheckState, allowsWildcard: bool
     }
     if (unit.ns <= 0n) fail(`duration argument must be positive, got ${formatDuration(unit.ns)}`);
   }
-  checkStream(call, state, allowsWildcard);
+  checkTransformArgument(call, state, allowsWildcard);
 }
 
-function checkDifference(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkDifference(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   expectCount(call, 1);
-  checkStream(call, state, allowsWildcard);
+  checkTransformArgument(call, state, allowsWildcard);
 }
 
-function checkMovingAverage(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkMovingAverage(
+  call: Call,
+  state: FunctionCallCheckState,
+  allowsWildcard: boolean,
+): void {
   expectCount(call, 2);
   const size = call.args[1];
   if (size?.kind !== "integer") {
@@ -204,10 +216,10 @@ function checkMovingAverage(call: Call, state: CallCheckState, allowsWildcard: b
     fail(`second argument for moving_average must be an integer, got ${got}`);
   }
   if (size.value <= 1n) fail(`moving_average window must be greater than 1, got ${size.value}`);
-  checkStream(call, state, allowsWildcard);
+  checkTransformArgument(call, state, allowsWildcard);
 }
 
-function checkIndicator(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkIndicator(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   const { name, args } = call;
   const hasWarmUp = !name.startsWith("kaufmans");
   expectCounts(call, 2, hasWarmUp ? 4 : 3);
@@ -230,10 +242,10 @@ function checkIndicator(call: Call, state: CallCheckState, allowsWildcard: boole
       fail(`${name} warmup type must be one of: ${list}`);
     }
   }
-  checkStream(call, state, allowsWildcard);
+  checkTransformArgument(call, state, allowsWildcard);
 }
 
-function checkIntegral(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkIntegral(call: Call, state: FunctionCallCheckState, allowsWildcard: boolean): void {
   expectCounts(call, 1, 2);
   const unit = call.args[1];
   if (unit !== undefined) {
@@ -244,7 +256,11 @@ function checkIntegral(call: Call, state: CallCheckState, allowsWildcard: boolea
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkHoltWinters(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
+function checkHoltWinters(
+  call: Call,
+  state: FunctionCallCheckState,
+  allowsWildcard: boolean,
+): void {
   const { name } = call;
   expectCount(call, 3);
   const [inner, count, season] = call.args;
@@ -259,7 +275,7 @@ function checkHoltWinters(call: Call, state: CallCheckState, allowsWildcard: boo
 }
 
 /** Checks the arguments of histogram(field, step [, start [, stop]]). */
-function checkHistogram(call: Call, state: CallCheckState): void {
+function checkHistogram(call: Call, state: FunctionCallCheckState): void {
   expectCounts(call, 2, 4);
   for (const [i, arg] of call.args.slice(1).entries()) {
     if (arg.kind !== "integer" && arg.kind !== "number") {

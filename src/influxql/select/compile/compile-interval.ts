@@ -3,7 +3,7 @@ import { floorRemainder } from "../../../base/bigints.ts";
 import { DAY_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Call, Expression, SelectStatement } from "../../ast.ts";
 import { QueryError } from "./query-error.ts";
-import { reduceConstants } from "./reduce.ts";
+import { foldConstants } from "./reduce.ts";
 import { parseTime } from "./time-condition.ts";
 import type { GroupByInterval } from "./windows.ts";
 
@@ -11,13 +11,13 @@ import type { GroupByInterval } from "./windows.ts";
 const weekdays = ["thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday"];
 
 /** Returns the interval of GROUP BY time(), or undefined if there is none. */
-export function compileInterval(
+export function compileGroupByInterval(
   statement: SelectStatement,
   now: bigint,
 ): GroupByInterval | undefined {
   let interval: GroupByInterval | undefined;
   for (const dimension of statement.dimensions) {
-    const expression = reduceConstants(dimension);
+    const expression = foldConstants(dimension);
     switch (expression.kind) {
       case "reference":
         if (expression.name.toLowerCase() === "time") {

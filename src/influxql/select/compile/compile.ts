@@ -8,13 +8,13 @@ import { isTopOrBottom } from "../../functions/function-traits.ts";
 import { isMathFunction, mathArity } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
 import type { SelectContext } from "../../result.ts";
-import { checkCall } from "./check-call.ts";
-import type { CallCheckState } from "./check-call.ts";
-import { compileInterval } from "./compile-interval.ts";
+import { checkFunctionCall } from "./check-call.ts";
+import type { FunctionCallCheckState } from "./check-call.ts";
+import { compileGroupByInterval } from "./compile-interval.ts";
 import { QueryError } from "./query-error.ts";
-import { reduceConstants } from "./reduce.ts";
+import { foldConstants } from "./reduce.ts";
 import type { TimeRange } from "./time-condition.ts";
-import { intersectRanges, splitCondition } from "./time-condition.ts";
+import { intersectRanges, extractTimeRange } from "./time-condition.ts";
 import type { GroupByInterval } from "./windows.ts";
 
 export interface CompiledSelect {
@@ -65,9 +65,9 @@ export function compileSelect(
   parent?: CompiledSelect,
 ): CompiledSelect {
   const zone = statement.timeZone;
-  const split = splitCondition(statement.condition, { now, zone });
+  const split = extractTimeRange(statement.condition, { now, zone });
   if (split.rest !== undefined) checkCondition(split.rest);
-  const own = compileInterval(statement, now);
+  const own = compileGroupByInterval(statement, now);
   const isInherited = own === undefined && parent?.interval !== undefined;
   const interval = own ?? parent?.interval;
   const isAscending = directionOf(statement, parent);
@@ -83,7 +83,7 @@ export function compileSelect(
     if (isTimeReference(field.expression)) {
       if (field.alias !== "") timeName = field.alias;
     } else {
-      const expression = distinctAsCall(reduceConstants(field.expression));
+      const expression = distinctAsCall(foldConstants(field.expression));
       fields.push({ expression, alias: field.alias });
     }
   }
@@ -164,7 +164,7 @@ interface FieldSettings {
   readonly isInherited: boolean;
 }
 
-interface FieldState extends CallCheckState {
+interface FieldState extends FunctionCallCheckState {
   hasPlainColumns: boolean;
 }
 
@@ -229,7 +229,7 @@ function checkExpression(expression: Expression, state: FieldState, allowsWildca
       if (isMathFunction(expression.name)) checkMath(expression, state, allowsWildcard);
       else {
         if (usesTags(expression)) state.hasPlainColumns ||= !state.hasTarget;
-        checkCall(expression, state, allowsWildcard);
+        checkFunctionCall(expression, state, allowsWildcard);
       }
       return;
     case "parens":

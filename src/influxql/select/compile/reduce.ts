@@ -2,17 +2,17 @@
 import type { BinaryOperator, Expression } from "../../ast.ts";
 
 /** Returns the expression with its constant subexpressions evaluated. */
-export function reduceConstants(expression: Expression): Expression {
+export function foldConstants(expression: Expression): Expression {
   switch (expression.kind) {
     case "parens": {
-      const inner = reduceConstants(expression.inner);
+      const inner = foldConstants(expression.inner);
       return inner.kind === "binary" ? { kind: "parens", inner } : inner;
     }
     case "call":
-      return { ...expression, args: expression.args.map(reduceConstants) };
+      return { ...expression, args: expression.args.map(foldConstants) };
     case "binary": {
-      const left = reduceConstants(expression.left);
-      const right = reduceConstants(expression.right);
+      const left = foldConstants(expression.left);
+      const right = foldConstants(expression.right);
       const { operator } = expression;
       return reduceNumbers(operator, left, right) ?? { kind: "binary", operator, left, right };
     }

@@ -1,5 +1,5 @@
 /** The time range and direction of a scan. */
-export interface TimeBounds {
+export interface ScanTimeBounds {
   /** The inclusive bounds, in nanoseconds since 1970. */
   readonly from: bigint;
   readonly to: bigint;

@@ -16,7 +16,7 @@ export interface TimeRange {
   readonly to: bigint | undefined;
 }
 
-export interface SplitCondition {
+export interface TimeRangeAndCondition {
   readonly range: TimeRange;
   /** The condition without parentheses and time bounds, or undefined if nothing remains. */
   readonly rest: Expression | undefined;
@@ -36,14 +36,14 @@ export function intersectRanges(a: TimeRange, b: TimeRange): TimeRange {
   return { from, to };
 }
 
-export function splitCondition(
+export function extractTimeRange(
   condition: Expression | undefined,
   settings: TimeConditionContext,
-): SplitCondition {
+): TimeRangeAndCondition {
   if (condition === undefined) return { range: unbounded, rest: undefined };
   switch (condition.kind) {
     case "parens":
-      return splitCondition(condition.inner, settings);
+      return extractTimeRange(condition.inner, settings);
     case "binary":
       return splitBinary(condition, settings);
     case "between":
@@ -70,11 +70,11 @@ export function splitCondition(
 function splitBinary(
   condition: Extract<Expression, { kind: "binary" }>,
   settings: TimeConditionContext,
-): SplitCondition {
+): TimeRangeAndCondition {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
-    const one = splitCondition(left, settings);
-    const two = splitCondition(right, settings);
+    const one = extractTimeRange(left, settings);
+    const two = extractTimeRange(right, settings);
     const range = intersectRanges(one.range, two.range);
     if (one.rest === undefined) return { range, rest: two.rest };
     if (two.rest === undefined) return { range, rest: one.rest };

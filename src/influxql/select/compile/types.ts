@@ -8,7 +8,7 @@ import { QueryError } from "./query-error.ts";
 import { isIntegerType } from "../../column-type.ts";
 
 /** Returns the type that a referenced column has in the sources. */
-export type TypeOfReference = (reference: Reference) => ColumnType;
+export type ReferenceTypeResolver = (reference: Reference) => ColumnType;
 
 /** Returns the type that a reference is cast to, or undefined if it has no such cast. */
 export function castTargetType(reference: Reference): ColumnType | undefined {
@@ -43,7 +43,7 @@ export function higherPrecedenceType(a: ColumnType, b: ColumnType): ColumnType {
 /** Returns the type of an expression. Throws if its operands have incompatible types. */
 export function inferExpressionType(
   expression: Expression,
-  typeOfReference: TypeOfReference,
+  typeOfReference: ReferenceTypeResolver,
 ): ColumnType {
   switch (expression.kind) {
     case "reference":
@@ -68,7 +68,7 @@ export function inferExpressionType(
   }
 }
 
-function callType(call: Call, typeOfReference: TypeOfReference): ColumnType {
+function callType(call: Call, typeOfReference: ReferenceTypeResolver): ColumnType {
   const first = call.args[0];
   const type = first === undefined ? "unknown" : inferExpressionType(first, typeOfReference);
   for (const arg of call.args.slice(1)) inferExpressionType(arg, typeOfReference);
@@ -81,7 +81,7 @@ function callType(call: Call, typeOfReference: TypeOfReference): ColumnType {
   return own === "argument" ? type : own;
 }
 
-function binaryType(binary: BinaryExpression, typeOfReference: TypeOfReference): ColumnType {
+function binaryType(binary: BinaryExpression, typeOfReference: ReferenceTypeResolver): ColumnType {
   const left = inferExpressionType(binary.left, typeOfReference);
   const right = inferExpressionType(binary.right, typeOfReference);
   if (left === "unknown" || right === "unknown") return left === "unknown" ? right : left;
@@ -105,7 +105,7 @@ function binaryType(binary: BinaryExpression, typeOfReference: TypeOfReference):
 function checkMixedSigns(
   binary: BinaryExpression,
   left: ColumnType,
-  typeOfReference: TypeOfReference,
+  typeOfReference: ReferenceTypeResolver,
 ): void {
   const { operator } = binary;
   const [signed, unsigned] =
@@ -119,7 +119,7 @@ function checkMixedSigns(
   throw new QueryError(`type error: ${text}: cannot use ${operator} ${reason}`);
 }
 
-function typedText(expression: Expression, typeOfReference: TypeOfReference): string {
+function typedText(expression: Expression, typeOfReference: ReferenceTypeResolver): string {
   switch (expression.kind) {
     case "reference":
       return `${expression.name}::${typeOfReference(expression)}`;

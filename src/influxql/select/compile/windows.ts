@@ -6,7 +6,12 @@
 import { floorDivide, floorRemainder } from "../../../base/bigints.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { ZoneOffsetLookup } from "./zone-time.ts";
-import { localTimeToUtc, monthOf, monthStart, zoneOffsetLookupFor } from "./zone-time.ts";
+import {
+  localTimeToUtc,
+  monthsSinceEpoch,
+  monthStartLocalTime,
+  zoneOffsetLookupFor,
+} from "./zone-time.ts";
 
 export interface GroupByInterval {
   /** The window length in nanoseconds. It is 0 for calendar months or without GROUP BY time. */
@@ -40,7 +45,7 @@ export function maxWindowLengthNs({ months, ns }: GroupByInterval): bigint {
 }
 
 /** Returns the distance, in windows, between the windows that start at `from` and at `to`. */
-export function windowsBetween(interval: GroupByInterval, from: bigint, to: bigint): number {
+export function distanceInWindows(interval: GroupByInterval, from: bigint, to: bigint): number {
   if (hasUniformWindows(interval)) return Number((to - from) / interval.ns);
   // Rounding works because month and zoned windows deviate from an even grid by under half a
   // window.
@@ -49,7 +54,7 @@ export function windowsBetween(interval: GroupByInterval, from: bigint, to: bigi
 }
 
 /** Returns the window that contains `time`. The interval must not be empty. */
-export function windowOf(interval: GroupByInterval, time: bigint): TimeWindow {
+export function windowContaining(interval: GroupByInterval, time: bigint): TimeWindow {
   const zone = interval.zone === undefined ? undefined : zoneOffsetLookupFor(interval.zone);
   if (interval.months > 0) return monthWindow(interval, time, zone);
   if (zone === undefined) {
@@ -104,15 +109,15 @@ function monthWindow(
 ): TimeWindow {
   const at = time - interval.offsetNs;
   const local = at + (zone?.(at) ?? 0n);
-  const first = Math.floor(monthOf(local) / interval.months) * interval.months;
+  const first = Math.floor(monthsSinceEpoch(local) / interval.months) * interval.months;
   return {
-    start: localTimeToUtc(monthStart(first), zone) + interval.offsetNs,
-    end: localTimeToUtc(monthStart(first + interval.months), zone) + interval.offsetNs,
+    start: localTimeToUtc(monthStartLocalTime(first), zone) + interval.offsetNs,
+    end: localTimeToUtc(monthStartLocalTime(first + interval.months), zone) + interval.offsetNs,
   };
 }
 
 /** Returns the number of windows that cover an inclusive time range. */
-export function windowCount(interval: GroupByInterval, from: bigint, to: bigint): number {
+export function countWindowsInRange(interval: GroupByInterval, from: bigint, to: bigint): number {
   if (to < from) return 0;
   const length = interval.months > 0 ? BigInt(interval.months) * MEAN_MONTH_NS : interval.ns;
   const first = floorDivide(from - interval.offsetNs, length);

@@ -36,12 +36,12 @@ export function localTimeToUtc(local: bigint, zone: ZoneOffsetLookup | undefined
 }
 
 /** Returns the month that contains a local time, counted from January 1970. */
-export function monthOf(localTime: bigint): number {
+export function monthsSinceEpoch(localTime: bigint): number {
   const { year, month } = epochDaysToDate(Number(floorDivide(localTime, DAY_NS)));
   return (year - 1970) * 12 + month - 1;
 }
 
 /** Returns the local time at which a month, counted from January 1970, begins. */
-export function monthStart(month: number): bigint {
+export function monthStartLocalTime(month: number): bigint {
   return BigInt(dateToEpochDays({ year: 1970, month: month + 1, day: 1 })) * DAY_NS;
 }

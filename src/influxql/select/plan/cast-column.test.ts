@@ -5,7 +5,7 @@ import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { FieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { MixedTypeColumn } from "./cast-column.ts";
-import { castColumn, combineVariantColumns, combineVariantSummaries } from "./cast-column.ts";
+import { castColumn, mergeMixedTypeColumns, mergeMixedTypeSummaries } from "./cast-column.ts";
 
 const floats = { type: fieldType.float, values: Float64Array.of(1.5, 0, -2.5) } as const;
 const integers = { type: fieldType.integer, values: Float64Array.of(0, 7, 8) } as const;
@@ -41,23 +41,23 @@ test("castColumn() converts between numeric types, but never to strings", () => 
   assert.equal(castColumn({ ...texts, ...all }, "float"), undefined);
 });
 
-test("combineVariantColumns() combines the type variants of a field, preferring the first", () => {
+test("mergeMixedTypeColumns() combines the type variants of a field, preferring the first", () => {
   const numbers = (...places: number[]): unknown =>
-    combineVariantColumns(batch, mixed("float", ...places));
+    mergeMixedTypeColumns(batch, mixed("float", ...places));
   const all = { type: fieldType.float, present: undefined };
   assert.deepEqual(numbers(0, 1, 2), { ...all, values: Float64Array.of(1.5, 7, -2.5) });
   assert.deepEqual(numbers(1, 0), { ...all, values: Float64Array.of(1.5, 7, 8) });
-  assert.deepEqual(combineVariantColumns(batch, mixed("string", 1, 2)), {
+  assert.deepEqual(mergeMixedTypeColumns(batch, mixed("string", 1, 2)), {
     type: fieldType.string,
     values: ["a", "", ""],
     present: Uint8Array.of(1, 0, 0),
   });
-  assert.equal(combineVariantColumns(batch, mixed("boolean", 0, 1, 2, 3)), undefined);
+  assert.equal(mergeMixedTypeColumns(batch, mixed("boolean", 0, 1, 2, 3)), undefined);
 });
 
-test("combineVariantColumns() converts to the set type, except in casts to the written type", () => {
+test("mergeMixedTypeColumns() converts to the set type, except in casts to the written type", () => {
   const set = (type: MixedTypeColumn["type"], setType: FieldType, ...places: number[]): unknown => {
-    return combineVariantColumns(batch, { ...mixed(type, ...places), setType })?.values;
+    return mergeMixedTypeColumns(batch, { ...mixed(type, ...places), setType })?.values;
   };
   assert.deepEqual(set("string", fieldType.string, 0, 1), ["1.5", "7", "-2.5"]);
   assert.deepEqual(set("float", fieldType.integer, 1), Float64Array.of(0, 7, 8));
@@ -65,10 +65,10 @@ test("combineVariantColumns() converts to the set type, except in casts to the w
   assert.equal(set("float", fieldType.float, 2), undefined);
 });
 
-test("combineVariantSummaries() uses the summary of a sole variant if the cast preserves values", () => {
-  assert.equal(combineVariantSummaries(batch, mixed("float", 3, 1)), summary);
-  assert.equal(combineVariantSummaries(batch, mixed("integer", 0, 3)), undefined);
-  assert.equal(combineVariantSummaries(batch, mixed("float", 2)), undefined);
-  assert.equal(combineVariantSummaries(batch, mixed("float", 0, 1)), undefined);
-  assert.equal(combineVariantSummaries(batch, mixed("float", 3)), "absent");
+test("mergeMixedTypeSummaries() uses the summary of a sole variant if the cast preserves values", () => {
+  assert.equal(mergeMixedTypeSummaries(batch, mixed("float", 3, 1)), summary);
+  assert.equal(mergeMixedTypeSummaries(batch, mixed("integer", 0, 3)), undefined);
+  assert.equal(mergeMixedTypeSummaries(batch, mixed("float", 2)), undefined);
+  assert.equal(mergeMixedTypeSummaries(batch, mixed("float", 0, 1)), undefined);
+  assert.equal(mergeMixedTypeSummaries(batch, mixed("float", 3)), "absent");
 });

@@ -33,11 +33,14 @@ export function castColumn(column: Column, type: ColumnType): Column | undefined
   if (column.type === fieldType.float && type === "integer") {
     return { type: fieldType.integer, values: truncated(column.values), present };
   }
-  return isIntegerType(type) ? fitted(column, type) : undefined;
+  return isIntegerType(type) ? castToIntegerColumn(column, type) : undefined;
 }
 
 /** Casts a column to an integer type, omitting values that are out of range. */
-function fitted({ values, present }: Column, type: "integer" | "unsigned"): Column | undefined {
+function castToIntegerColumn(
+  { values, present }: Column,
+  type: "integer" | "unsigned",
+): Column | undefined {
   const column = new MutableColumn(fieldType[type], values.length);
   for (let row = 0; row < values.length; row++) {
     const value =
@@ -60,7 +63,7 @@ export function castPreservesValues(own: ColumnType, type: ColumnType): boolean 
 }
 
 /** Combines a field's variants into one column, or returns undefined if no value can be cast. */
-export function combineVariantColumns(
+export function mergeMixedTypeColumns(
   batch: PointBatch,
   mixed: MixedTypeColumn,
 ): Column | undefined {
@@ -90,7 +93,7 @@ function columnAs(own: Column, { type, setType }: MixedTypeColumn): Column | und
 }
 
 /** Works like PointBatch.summary() for the combined variants of a field. */
-export function combineVariantSummaries(
+export function mergeMixedTypeSummaries(
   batch: PointBatch,
   { forms, type, setType }: MixedTypeColumn,
 ): ColumnSummary | "absent" | undefined {

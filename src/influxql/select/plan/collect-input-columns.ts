@@ -5,7 +5,7 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { Expression } from "../../ast.ts";
 import { isMathFunction } from "../../functions/math.ts";
-import { anyExpression, childExpressions } from "../../walk.ts";
+import { someSubexpression, childExpressions } from "../../walk.ts";
 import type { SelectPlan, InputColumn } from "./plan.ts";
 import { castTargetType } from "../compile/types.ts";
 
@@ -16,7 +16,7 @@ import { castTargetType } from "../compile/types.ts";
 export function selectedInputColumns(plan: SelectPlan): InputColumn[] {
   const slots: InputColumn[] = [];
   const visit = (expression: Expression): void => {
-    anyExpression(expression, (part) => {
+    someSubexpression(expression, (part) => {
       if (part.kind === "reference") {
         add(slots, { name: part.name, type: plan.typeOfReference(part) });
       }
@@ -47,7 +47,7 @@ export function collectInputColumns(plan: SelectPlan): InputColumn[] {
  * condition casts them.
  */
 export function addConditionInputColumns(slots: InputColumn[], condition: Expression): void {
-  anyExpression(condition, (part) => {
+  someSubexpression(condition, (part) => {
     if (part.kind === "reference" && part.cast !== "tag") {
       add(slots, { name: part.name, type: castTargetType(part) ?? "unknown" });
     }

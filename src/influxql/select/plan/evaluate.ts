@@ -22,8 +22,12 @@ import {
   wrapToUint64,
   truncateToInt,
 } from "../../functions/int64.ts";
-import { computeMath, isMathFunction, preservesIntegerType } from "../../functions/math.ts";
-import type { Value } from "../../result.ts";
+import {
+  evaluateMathFunction,
+  isMathFunction,
+  preservesIntegerType,
+} from "../../functions/math.ts";
+import type { CellValue } from "../../result.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { isIntegerType } from "../../column-type.ts";
 import { applyFloatOperator } from "../compile/reduce.ts";
@@ -31,18 +35,18 @@ import { applyFloatOperator } from "../compile/reduce.ts";
 /** A compiled expression over rows of type R. */
 export interface CompiledExpression<R> {
   readonly type: ColumnType;
-  readonly evaluate: (row: R) => Value;
+  readonly evaluate: (row: R) => CellValue;
 }
 
 /** Defines how references and calls (other than mathematical ones) get their value from a row. */
-export type LeafResolver<R> = (leaf: Reference | Call) => CompiledExpression<R>;
+export type ExpressionLeafResolver<R> = (leaf: Reference | Call) => CompiledExpression<R>;
 
 /** Whether integer division truncates ("whole", in conditions) or not ("exact", in columns). */
 export type IntegerDivisionMode = "whole" | "exact";
 
 export function compileExpression<R>(
   expression: Expression,
-  resolve: LeafResolver<R>,
+  resolve: ExpressionLeafResolver<R>,
   division: IntegerDivisionMode = "exact",
 ): CompiledExpression<R> {
   const compile = (part: Expression): CompiledExpression<R> =>
@@ -102,7 +106,7 @@ export function compileExpression<R>(
 /**
  * Returns the value of a number, string or boolean literal, and undefined for other expressions.
  */
-export function literalValue(expression: Expression): Value | undefined {
+export function literalValue(expression: Expression): CellValue | undefined {
   switch (expression.kind) {
     case "integer":
       return wrapToInt64(expression.value);
@@ -150,7 +154,7 @@ function compileMath<R>(call: Call, compile: Compile<R>): CompiledExpression<R> 
   return {
     type,
     evaluate: (row) =>
-      computeMath(
+      evaluateMathFunction(
         call.name,
         args.map((arg) => arg.evaluate(row)),
         isInteger,
@@ -235,7 +239,7 @@ function isComparison(operator: BinaryOperator): operator is Comparison {
  * Compares two values. The result is false for nulls, for mismatched types, and for ordering
  * comparisons of anything but numbers.
  */
-export function evaluateComparison(operator: Comparison, a: Value, b: Value): boolean {
+export function evaluateComparison(operator: Comparison, a: CellValue, b: CellValue): boolean {
   if (a === null || b === null) return false;
   const isNumeric = isNumber(a) && isNumber(b);
   if (!isNumeric && typeof a !== typeof b) return false;
@@ -258,11 +262,11 @@ export function evaluateComparison(operator: Comparison, a: Value, b: Value): bo
 /**
  * A bigint here is never a safe integer, so it can equal a double only when compared as a float.
  */
-function areEqual(a: Value, b: Value): boolean {
+function areEqual(a: CellValue, b: CellValue): boolean {
   return typeof a === typeof b ? a === b : Number(a) === Number(b);
 }
 
-export function isNumber(value: Value): value is number | bigint {
+export function isNumber(value: CellValue): value is number | bigint {
   return typeof value === "number" || typeof value === "bigint";
 }
 
@@ -279,9 +283,9 @@ function isText(type: ColumnType): boolean {
 
 function compute(
   operator: BinaryOperator,
-  [a, b]: readonly [Value, Value],
+  [a, b]: readonly [CellValue, CellValue],
   isInteger: boolean,
-): Value {
+): CellValue {
   if (isNumber(a) && isNumber(b)) {
     if (isInteger) return computeInts(operator, a, b);
     return applyFloatOperator(operator, Number(a), Number(b)) ?? null;
@@ -292,14 +296,14 @@ function compute(
 }
 
 /** Applies a bitwise operator to a boolean. The result is false if `b` is not a boolean. */
-function booleanBits(operator: BinaryOperator, a: boolean, b: Value): Value {
+function booleanBits(operator: BinaryOperator, a: boolean, b: CellValue): CellValue {
   if (typeof b !== "boolean") return ["&", "|", "^"].includes(operator) ? false : null;
   if (operator === "&") return a && b;
   if (operator === "|") return a || b;
   return operator === "^" ? a !== b : null;
 }
 
-function computeInts(operator: BinaryOperator, a: number | bigint, b: number | bigint): Value {
+function computeInts(operator: BinaryOperator, a: number | bigint, b: number | bigint): CellValue {
   switch (operator) {
     case "+":
       return addInt(a, b);
@@ -321,7 +325,7 @@ function computeInts(operator: BinaryOperator, a: number | bigint, b: number | b
 }
 
 /** Computes unsigned arithmetic. As in InfluxDB, unsigned division truncates, unlike signed. */
-function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
+function computeUnsigned(operator: BinaryOperator, a: CellValue, b: CellValue): CellValue {
   if (!isNumber(a) || !isNumber(b)) return null;
   if (operator === "/" || operator === "%") {
     const x = BigInt(wrapToUint64(a));
@@ -333,7 +337,7 @@ function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
 }
 
 /** Casts a value to `type`, or returns null if that is impossible. */
-export function castValue(value: Value, type: ColumnType): Value {
+export function castValue(value: CellValue, type: ColumnType): CellValue {
   if (value === null) return null;
   switch (type) {
     case "float":

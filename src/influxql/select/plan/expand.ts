@@ -2,7 +2,7 @@
  * Expands wildcards and regular expressions in the columns and in GROUP BY to the matching fields
  * and tags of the sources, sorted by name. Expanded columns exclude the GROUP BY tags.
  */
-import { anyExpression } from "../../walk.ts";
+import { someSubexpression } from "../../walk.ts";
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
@@ -24,7 +24,7 @@ interface NamedColumn {
 }
 
 /** Returns the sorted names of the GROUP BY tags, without time(). */
-export function expandDimensions(
+export function expandGroupByTags(
   dimensions: readonly Expression[],
   columns: SourceColumns,
 ): string[] {
@@ -43,11 +43,12 @@ export interface WildcardExpansionSettings {
   readonly dimensions: readonly Expression[];
 }
 
-export function expandFields(
+export function expandFieldWildcards(
   fields: readonly Field[],
   settings: WildcardExpansionSettings,
 ): Field[] {
-  if (!fields.some(({ expression }) => anyExpression(expression, isPattern))) return [...fields];
+  if (!fields.some(({ expression }) => someSubexpression(expression, isPattern)))
+    return [...fields];
   const named = namedColumns(settings);
   return fields.flatMap((field) => expandField(field, named));
 }

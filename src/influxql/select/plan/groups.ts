@@ -12,24 +12,24 @@ import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { MeasurementReadSpec } from "../../point-shards.ts";
 import type { SelectContext } from "../../result.ts";
 import type { FieldInfo, Tags } from "../../select-data.ts";
-import { anyExpression } from "../../walk.ts";
+import { someSubexpression } from "../../walk.ts";
 import type { MixedTypeColumn } from "./cast-column.ts";
 import { castPreservesValues } from "./cast-column.ts";
 import type { SourceColumns } from "./expand.ts";
 import type { RandomAccessList } from "./list.ts";
 import { LazyList } from "./list.ts";
 import type { PausableWork } from "./pacer.ts";
-import type { MeasurementInput, RowInput, SelectPlan, InputColumn } from "./plan.ts";
+import type { MeasurementInput, SubqueryOrJoinInput, SelectPlan, InputColumn } from "./plan.ts";
 import type { InputColumnBinding } from "./points.ts";
-import { QueryPointBatch, RowSubsetBatch, tagValue } from "./points.ts";
-import type { PointFilter, FilterField } from "./predicate.ts";
-import { compileFilter, isTag, evaluateTagComparisons } from "./predicate.ts";
+import { QueryPointBatch, RowSubsetBatch, findTagValue } from "./points.ts";
+import type { PointFilter, FilterInputColumn } from "./predicate.ts";
+import { compilePointFilter, isTagReference, evaluateTagComparisons } from "./predicate.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { castTargetType } from "../compile/types.ts";
-import { compareTags, findSeriesInSteps } from "./series-finder.ts";
-import { TagTable } from "./tag-table.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
-import { windowOf } from "../compile/windows.ts";
+import { compareTags, findCandidateSeriesPausable } from "./series-finder.ts";
+import { SeriesGroupingTable } from "./tag-table.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
+import { windowContaining } from "../compile/windows.ts";
 
 /** The number of series processed between two chances to yield to the event loop. */
 const SERIES_PER_STEP = 64;
@@ -40,7 +40,9 @@ const STREAM_BYTES = 700;
 
 export interface PointStream {
   readonly tags: Tags;
-  /** Whether the stream is concatenated with others instead of merged by time (see RowGroup). */
+  /**
+   * Whether the stream is concatenated with others instead of merged by time (see RowSourceSeries).
+   */
   readonly isUnordered: boolean;
   /**
    * For the rows of a subquery, the indexes of the input columns that break time ties, or "streams"
@@ -48,11 +50,11 @@ export interface PointStream {
    */
   readonly rowTies: readonly number[] | "streams" | undefined;
   /** The stored series that the stream reads. It is absent for the rows of a subquery. */
-  readonly series?: StoredSeries;
-  read(bounds: TimeBounds): Iterable<QueryPointBatch> | AsyncIterable<QueryPointBatch>;
+  readonly series?: SeriesReadPlan;
+  read(bounds: ScanTimeBounds): Iterable<QueryPointBatch> | AsyncIterable<QueryPointBatch>;
 }
 
-export interface StoredSeries {
+export interface SeriesReadPlan {
   readonly source: MeasurementReadSpec;
   readonly binding: InputColumnBinding;
   readonly id: number;
@@ -69,7 +71,7 @@ export interface ResultGroup {
   readonly place?: number;
 }
 
-export interface GroupSettings {
+export interface GroupPlanningSettings {
   readonly context: SelectContext;
   readonly slots: readonly InputColumn[];
   /** Whether the order of the streams affects the result. */
@@ -87,9 +89,9 @@ interface Members {
   streamOf(member: number, tags: Tags): PointStream | undefined;
 }
 
-export function* planGroups(
+export function* planResultGroups(
   plan: SelectPlan,
-  settings: GroupSettings,
+  settings: GroupPlanningSettings,
 ): PausableWork<RandomAccessList<ResultGroup>> {
   const inputs: Members[] = [];
   for (const input of plan.inputs) {
@@ -108,7 +110,7 @@ export function* planGroups(
 function* groupFew(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
-  { isOrdered, context }: GroupSettings,
+  { isOrdered, context }: GroupPlanningSettings,
 ): PausableWork<RandomAccessList<ResultGroup>> {
   const groups = new Map<string, OpenGroup>();
   let seen = 0;
@@ -139,11 +141,11 @@ function* groupFew(
 function* groupMany(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
-  { isOrdered, context }: GroupSettings,
+  { isOrdered, context }: GroupPlanningSettings,
 ): PausableWork<RandomAccessList<ResultGroup>> {
   const total = inputs.reduce((sum, { count }) => sum + count, 0);
   context.memory.hold(total * 8);
-  const table = new TagTable(total, context.memory);
+  const table = new SeriesGroupingTable(total, context.memory);
   /**
    * For each row of the table, these hold the index of its input and its index within that input.
    */
@@ -182,7 +184,7 @@ function* groupMany(
 
 interface Scope {
   readonly plan: SelectPlan;
-  readonly settings: GroupSettings;
+  readonly settings: GroupPlanningSettings;
 }
 
 interface OpenGroup extends ResultGroup {
@@ -196,7 +198,7 @@ function groupOf(groups: Map<string, OpenGroup>, name: string, tags: Tags): Open
 }
 
 function dimensionTags(dimensions: readonly string[], tags: Tags): Tags {
-  return dimensions.map((name) => [name, tagValue(tags, name) ?? ""] as const);
+  return dimensions.map((name) => [name, findTagValue(tags, name) ?? ""] as const);
 }
 
 const noMembers: Members = {
@@ -215,8 +217,8 @@ function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): Pausable
   const source = { policyId, measurementId, fields, columns: input.columns, slots, condition };
   const streams = new SeriesStreamFactory(source, { view: context.data, countPoints });
   const { binding, filters } = streams;
-  if (binding.places.every((place) => place === -1)) return noMembers;
-  const ids = yield* findSeriesInSteps(condition, {
+  if (binding.places.every((location) => location === -1)) return noMembers;
+  const ids = yield* findCandidateSeriesPausable(condition, {
     data: context.data,
     info,
     isField: filters.isField,
@@ -249,7 +251,7 @@ interface Names {
  * Compiles the part of a condition that remains once a series' tags are known. If the condition
  * uses no tags, all series share one filter.
  */
-class Filters {
+class SeriesFilterCompiler {
   readonly needsTags: boolean;
   readonly isField: IsField;
   readonly #condition: Expression | undefined;
@@ -268,7 +270,10 @@ class Filters {
     this.isField = isField;
     this.needsTags =
       condition !== undefined &&
-      anyExpression(condition, (part) => part.kind === "reference" && isTag(part, isField));
+      someSubexpression(
+        condition,
+        (part) => part.kind === "reference" && isTagReference(part, isField),
+      );
   }
 
   /**
@@ -280,11 +285,11 @@ class Filters {
     if (!this.needsTags && this.#shared !== undefined) return this.#shared;
     const reduced = evaluateTagComparisons(condition, {
       isField: this.isField,
-      tag: (name) => tagValue(tags, name) ?? "",
+      tag: (name) => findTagValue(tags, name) ?? "",
     });
     if (reduced === false) return undefined;
-    const find = createFieldFinder(this.#binding.slots, this.#columns);
-    const filter = reduced === true ? "all" : compileFilter(reduced, find);
+    const find = createFilterFieldResolver(this.#binding.slots, this.#columns);
+    const filter = reduced === true ? "all" : compilePointFilter(reduced, find);
     if (!this.needsTags) this.#shared = filter;
     return filter;
   }
@@ -294,10 +299,10 @@ class Filters {
  * Returns a function that finds the input column index and type of a field that a condition
  * references.
  */
-export function createFieldFinder(
+export function createFilterFieldResolver(
   slots: readonly InputColumn[],
   columns: SourceColumns,
-): (reference: Reference) => FilterField {
+): (reference: Reference) => FilterInputColumn {
   return (reference) => {
     const { name } = reference;
     const type = castTargetType(reference) ?? "unknown";
@@ -314,20 +319,20 @@ interface FieldBinding extends InputColumnBinding {
 }
 
 /** Maps a query's input columns (slots) to the fields and tags of a measurement. */
-export function bindMeasurement(
+export function bindColumnsToMeasurement(
   { fields, columns }: { fields: readonly FieldInfo[]; columns: SourceColumns },
   slots: readonly InputColumn[],
 ): FieldBinding {
   const tagSlots = new Map<number, string>();
   const castSlots = new Set<number>();
   const mixedSlots = new Map<number, MixedTypeColumn>();
-  const places: number[] = [];
+  const indexes: number[] = [];
   const fieldIds: number[] = [];
   for (const [index, slot] of slots.entries()) {
     if (slot.type === "tag") tagSlots.set(index, slot.name);
     const own = slot.type === "tag" ? undefined : columns.fields.get(slot.name);
     const field = own && fields.find(({ name }) => name === slot.name);
-    places.push(field === undefined ? -1 : fieldIds.length);
+    indexes.push(field === undefined ? -1 : fieldIds.length);
     if (own === undefined || field === undefined) continue;
     if (!castPreservesValues(own, slot.type)) castSlots.add(index);
     const { forms, isSet } = field;
@@ -339,10 +344,10 @@ export function bindMeasurement(
     }
     for (const { id } of forms ?? [field]) fieldIds.push(id);
   }
-  return { slots, places, tagSlots, isRows: false, castSlots, mixedSlots, fieldIds };
+  return { slots, places: indexes, tagSlots, isRows: false, castSlots, mixedSlots, fieldIds };
 }
 
-export interface SeriesScanContext extends Pick<GroupSettings, "countPoints"> {
+export interface SeriesScanContext extends Pick<GroupPlanningSettings, "countPoints"> {
   readonly view: Pick<SeriesView, "scan">;
 }
 
@@ -351,15 +356,15 @@ export class SeriesStreamFactory {
   readonly source: MeasurementReadSpec;
   readonly reader: SeriesScanContext;
   readonly binding: FieldBinding;
-  readonly filters: Filters;
+  readonly filters: SeriesFilterCompiler;
 
   constructor(source: MeasurementReadSpec, reader: SeriesScanContext) {
     const { columns, slots, condition } = source;
     const isField = (name: string): boolean => columns.fields.has(name);
     this.source = source;
     this.reader = reader;
-    this.binding = bindMeasurement(source, slots);
-    this.filters = new Filters(condition, this.binding, { columns, isField });
+    this.binding = bindColumnsToMeasurement(source, slots);
+    this.filters = new SeriesFilterCompiler(condition, this.binding, { columns, isField });
   }
 
   /**
@@ -372,29 +377,29 @@ export class SeriesStreamFactory {
   }
 }
 
-export class SeriesStream implements PointStream, StoredSeries {
+export class SeriesStream implements PointStream, SeriesReadPlan {
   readonly id: number;
   readonly tags: Tags;
   readonly filter: PointFilter | "all";
   readonly binding: FieldBinding;
   readonly isUnordered = false;
   readonly rowTies = undefined;
-  readonly #of: SeriesStreamFactory;
+  readonly #factory: SeriesStreamFactory;
 
   constructor(of: SeriesStreamFactory, id: number, { filter, tags }: Omit<Filtered, "binding">) {
-    this.#of = of;
+    this.#factory = of;
     this.id = id;
     this.tags = tags;
     this.filter = filter;
     this.binding = of.binding;
   }
 
-  get series(): StoredSeries {
+  get series(): SeriesReadPlan {
     return this;
   }
 
   get source(): MeasurementReadSpec {
-    return this.#of.source;
+    return this.#factory.source;
   }
 
   *read({
@@ -403,13 +408,13 @@ export class SeriesStream implements PointStream, StoredSeries {
     isAscending,
     takesFew = false,
     isAgain,
-  }: TimeBounds): Iterable<QueryPointBatch> {
-    const { source, reader } = this.#of;
+  }: ScanTimeBounds): Iterable<QueryPointBatch> {
+    const { source, reader } = this.#factory;
     const { policyId, measurementId } = source;
     const range = { from, to, descending: !isAscending, takesFew };
-    const place = { policyId, measurementId, seriesId: this.id };
+    const location = { policyId, measurementId, seriesId: this.id };
     let isCounted = isAgain === true;
-    for (const batch of reader.view.scan(place, this.binding.fieldIds, range)) {
+    for (const batch of reader.view.scan(location, this.binding.fieldIds, range)) {
       if (!isCounted) reader.countPoints(batch.count);
       isCounted = false;
       const points = filtered(batch, this);
@@ -440,13 +445,13 @@ function filtered(
   return new QueryPointBatch(new RowSubsetBatch(batch, rows), binding, tags);
 }
 
-function* rowsOf(input: RowInput, { plan, settings }: Scope): PausableWork<Members> {
+function* rowsOf(input: SubqueryOrJoinInput, { plan, settings }: Scope): PausableWork<Members> {
   const { source } = input;
   const binding = bindRows(input, settings.slots);
   // A condition treats every column of a subquery as a field, even if its type is unknown.
   const isField = (name: string): boolean => source.columnNames.includes(name);
   const { columns } = input;
-  const filters = new Filters(plan.compiled.condition, binding, { columns, isField });
+  const filters = new SeriesFilterCompiler(plan.compiled.condition, binding, { columns, isField });
   const groups = yield* source.planGroups();
   const slotOf = (name: string): number => settings.slots.findIndex((slot) => slot.name === name);
   return {
@@ -477,18 +482,21 @@ function* rowsOf(input: RowInput, { plan, settings }: Scope): PausableWork<Membe
 /**
  * Widens the bounds, because an aggregated row has its window's start time, which may precede them.
  */
-function boundsOfRows(bounds: TimeBounds, { compiled }: SelectPlan): TimeBounds {
+function boundsOfRows(bounds: ScanTimeBounds, { compiled }: SelectPlan): ScanTimeBounds {
   const { interval } = compiled;
-  const from = interval === undefined ? TIME_MIN : windowOf(interval, bounds.from).start;
+  const from = interval === undefined ? TIME_MIN : windowContaining(interval, bounds.from).start;
   return { ...bounds, from };
 }
 
-function bindRows({ source }: RowInput, slots: readonly InputColumn[]): InputColumnBinding {
+function bindRows(
+  { source }: SubqueryOrJoinInput,
+  slots: readonly InputColumn[],
+): InputColumnBinding {
   const tagSlots = new Map<number, string>();
-  const places = slots.map((slot, index) => {
-    const place = source.columnNames.indexOf(slot.name);
-    if (place === -1 && source.columns.tags.has(slot.name)) tagSlots.set(index, slot.name);
-    return place;
+  const indexes = slots.map((slot, index) => {
+    const location = source.columnNames.indexOf(slot.name);
+    if (location === -1 && source.columns.tags.has(slot.name)) tagSlots.set(index, slot.name);
+    return location;
   });
-  return { slots, places, tagSlots, isRows: true };
+  return { slots, places: indexes, tagSlots, isRows: true };
 }

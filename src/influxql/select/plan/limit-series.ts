@@ -2,7 +2,7 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { SelectStatement } from "../../ast.ts";
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
-import { MemoryScope } from "../../memory-account.ts";
+import { ScopedMemoryAccount } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { ResultGroup } from "./groups.ts";
 import type { RandomAccessList } from "./list.ts";
@@ -25,7 +25,7 @@ export function* limitSeries(
   if (slimit === 0 && soffset === 0) return groups;
   const names: string[] = [];
   const keys: string[] = [];
-  const part = new MemoryScope(memory);
+  const part = new ScopedMemoryAccount(memory);
   for (const group of groups) {
     const key = countingKey(group);
     part.hold(KEY_BYTES + key.length);
@@ -34,16 +34,16 @@ export function* limitSeries(
     if (keys.length % GROUPS_PER_STEP === 0) yield;
   }
   const order = yield* stableSortIndexes(
-    Uint32Array.from(keys, (_key, place) => place),
+    Uint32Array.from(keys, (_key, index) => index),
     (a, b) => compareKeys(keys[a] ?? "", keys[b] ?? ""),
   );
   const counts = new Map<string, number>();
   const kept: number[] = [];
-  for (const place of order) {
-    const name = names[place] ?? "";
+  for (const index of order) {
+    const name = names[index] ?? "";
     const count = counts.get(name) ?? 0;
     counts.set(name, count + 1);
-    if (count >= soffset && count < soffset + slimit) kept.push(place);
+    if (count >= soffset && count < soffset + slimit) kept.push(index);
   }
   part.end();
   return selectByIndexes(groups, Uint32Array.from(kept).sort());

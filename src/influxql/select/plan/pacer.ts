@@ -21,7 +21,10 @@ export function runWithoutPausing<T>(work: PausableWork<T>): T {
 
 export type PacingContext = Pick<SelectContext, "clock" | "pause" | "signal">;
 
-/** Creates what a Pacer needs for background work, which has no client request to supply it. */
+/**
+ * Creates what a EventLoopPacer needs for background work, which has no client request to supply
+ * it.
+ */
 export function createPacingContext(
   clock: Clock,
   signal: PacingContext["signal"] = new AbortController().signal,
@@ -30,7 +33,7 @@ export function createPacingContext(
   return { signal, pause, clock: () => clock.monotonic() };
 }
 
-export class Pacer<Context extends PacingContext = SelectContext> {
+export class EventLoopPacer<Context extends PacingContext = SelectContext> {
   readonly context: Context;
   #since: number;
 

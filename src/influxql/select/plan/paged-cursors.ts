@@ -10,15 +10,15 @@ import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import type { ColumnType } from "../../column-type.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
-import type { Value } from "../../result.ts";
+import type { CellValue } from "../../result.ts";
 import type { PointStream } from "./groups.ts";
 import type { RandomAccessList } from "./list.ts";
 import type { InputColumnBinding } from "./points.ts";
 import { bindingForCopiedPoints, QueryPointBatch } from "./points.ts";
-import type { CursorOptions, StreamCursors } from "./stream-cursors.ts";
-import { isPointIncluded } from "./stream-cursors.ts";
-import type { StreamHeap } from "./stream-heap.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { StreamCursorOptions, StreamCursors } from "./stream-cursors.ts";
+import { hasQueriedValue } from "./stream-cursors.ts";
+import type { StreamMergeHeap } from "./stream-heap.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { isIntegerType } from "../../column-type.ts";
 
 /**
@@ -33,14 +33,14 @@ const VALUE_BYTES = 24;
 
 interface Page {
   readonly binding: InputColumnBinding;
-  readonly values: Value[];
+  readonly values: CellValue[];
   /** Whether the stream may have more points after this page. */
   readonly isCut: boolean;
 }
 
-export class PagedCursors implements StreamCursors {
-  readonly #heap: StreamHeap;
-  readonly #options: CursorOptions;
+export class PagedStreamCursors implements StreamCursors {
+  readonly #heap: StreamMergeHeap;
+  readonly #options: StreamCursorOptions;
   readonly #streams: RandomAccessList<PointStream>;
   readonly #memory: MemoryAccount;
   readonly #pages: Page[] = [];
@@ -50,8 +50,8 @@ export class PagedCursors implements StreamCursors {
   readonly #starts: number[] = [];
 
   constructor(
-    heap: StreamHeap,
-    options: CursorOptions,
+    heap: StreamMergeHeap,
+    options: StreamCursorOptions,
     from: {
       readonly streams: RandomAccessList<PointStream>;
       readonly memory: MemoryAccount;
@@ -65,27 +65,30 @@ export class PagedCursors implements StreamCursors {
     this.#memory = from.memory;
   }
 
-  open(place: number, stream: PointStream): boolean | Promise<boolean> {
-    return this.#read(place, stream, { ...this.#options.bounds, takesFew: true });
+  open(streamIndex: number, stream: PointStream): boolean | Promise<boolean> {
+    return this.#read(streamIndex, stream, { ...this.#options.bounds, takesFew: true });
   }
 
-  next(place: number): boolean | Promise<boolean> {
-    const { binding, values, isCut } = this.#pageOf(place);
-    const start = (this.#starts[place] ?? 0) + HEAD + binding.slots.length;
-    if (start < values.length) return this.#moveTo(place, start);
-    const last = timeAtOffset(this.#heap.hours[place] ?? 0, this.#heap.offsets[place] ?? 0);
-    this.#drop(place);
-    const stream = isCut ? this.#streams.at(place) : undefined;
+  next(streamIndex: number): boolean | Promise<boolean> {
+    const { binding, values, isCut } = this.#pageOf(streamIndex);
+    const start = (this.#starts[streamIndex] ?? 0) + HEAD + binding.slots.length;
+    if (start < values.length) return this.#moveTo(streamIndex, start);
+    const last = timeAtOffset(
+      this.#heap.hours[streamIndex] ?? 0,
+      this.#heap.offsets[streamIndex] ?? 0,
+    );
+    this.#drop(streamIndex);
+    const stream = isCut ? this.#streams.at(streamIndex) : undefined;
     if (stream === undefined) return false;
     const { bounds } = this.#options;
     const rest = bounds.isAscending ? { from: last + 1n } : { to: last - 1n };
     const again = { ...bounds, ...rest, takesFew: true, isAgain: true };
-    return again.from <= again.to && this.#read(place, stream, again);
+    return again.from <= again.to && this.#read(streamIndex, stream, again);
   }
 
-  pointsOf(place: number): QueryPointBatch {
-    const { binding, values } = this.#pageOf(place);
-    const start = this.#starts[place] ?? 0;
+  pointsOf(streamIndex: number): QueryPointBatch {
+    const { binding, values } = this.#pageOf(streamIndex);
+    const start = this.#starts[streamIndex] ?? 0;
     return pointOf(binding, values.slice(start, start + HEAD + binding.slots.length));
   }
 
@@ -93,36 +96,40 @@ export class PagedCursors implements StreamCursors {
     return 0;
   }
 
-  valueOf(place: number, slot: number): Value {
-    return this.#pageOf(place).values[(this.#starts[place] ?? 0) + HEAD + slot] ?? null;
+  valueOf(streamIndex: number, slot: number): CellValue {
+    return this.#pageOf(streamIndex).values[(this.#starts[streamIndex] ?? 0) + HEAD + slot] ?? null;
   }
 
-  #pageOf(place: number): Page {
-    return this.#pages[place] as Page;
+  #pageOf(streamIndex: number): Page {
+    return this.#pages[streamIndex] as Page;
   }
 
-  #moveTo(place: number, start: number): boolean {
-    const { values } = this.#pageOf(place);
-    this.#starts[place] = start;
-    this.#heap.hours[place] = Number(values[start]);
-    this.#heap.offsets[place] = Number(values[start + 1]);
+  #moveTo(streamIndex: number, start: number): boolean {
+    const { values } = this.#pageOf(streamIndex);
+    this.#starts[streamIndex] = start;
+    this.#heap.hours[streamIndex] = Number(values[start]);
+    this.#heap.offsets[streamIndex] = Number(values[start + 1]);
     return true;
   }
 
-  #read(place: number, stream: PointStream, bounds: TimeBounds): boolean | Promise<boolean> {
+  #read(
+    streamIndex: number,
+    stream: PointStream,
+    bounds: ScanTimeBounds,
+  ): boolean | Promise<boolean> {
     const source = stream.read(bounds);
-    const copy = new PageCopy(this.#options, this.#length);
+    const copy = new PageBuilder(this.#options, this.#length);
     if (Symbol.iterator in source) {
       for (const points of source) if (copy.isFullWith(points)) break;
-      return this.#put(place, copy);
+      return this.#put(streamIndex, copy);
     }
-    return this.#readLater(place, source, copy);
+    return this.#readLater(streamIndex, source, copy);
   }
 
   async #readLater(
-    place: number,
+    streamIndex: number,
     source: AsyncIterable<QueryPointBatch>,
-    copy: PageCopy,
+    copy: PageBuilder,
   ): Promise<boolean> {
     for await (const points of source) {
       // Copy all rows of a subquery. They may share a time, so the stream cannot be resumed by
@@ -130,21 +137,21 @@ export class PagedCursors implements StreamCursors {
       if (points.isRows) copy.addAll(points);
       else if (copy.isFullWith(points)) break;
     }
-    return this.#put(place, copy);
+    return this.#put(streamIndex, copy);
   }
 
-  #put(place: number, { binding, values, isCut }: PageCopy): boolean {
+  #put(streamIndex: number, { binding, values, isCut }: PageBuilder): boolean {
     if (binding === undefined) return false;
     const page = { binding, values, isCut };
     this.#memory.hold(bytesOf(page));
-    this.#pages[place] = page;
-    return this.#moveTo(place, 0);
+    this.#pages[streamIndex] = page;
+    return this.#moveTo(streamIndex, 0);
   }
 
-  #drop(place: number): void {
-    const page = this.#pageOf(place);
+  #drop(streamIndex: number): void {
+    const page = this.#pageOf(streamIndex);
     this.#memory.release(bytesOf(page));
-    this.#pages[place] = noPage;
+    this.#pages[streamIndex] = noPage;
   }
 }
 
@@ -161,14 +168,14 @@ function bytesOf({ values }: Page): number {
 }
 
 /** Collects the next points of a stream into a page. */
-class PageCopy {
+class PageBuilder {
   binding: InputColumnBinding | undefined;
-  readonly values: Value[] = [];
+  readonly values: CellValue[] = [];
   isCut = false;
-  readonly #options: CursorOptions;
+  readonly #options: StreamCursorOptions;
   readonly #length: number;
 
-  constructor(options: CursorOptions, length: number) {
+  constructor(options: StreamCursorOptions, length: number) {
     this.#options = options;
     this.#length = length;
   }
@@ -193,7 +200,7 @@ class PageCopy {
     const { binding, count, offsets, startHour } = points;
     for (let at = 0; at < count && values.length < length; at++) {
       const row = bounds.isAscending ? at : count - 1 - at;
-      if (!isPointIncluded(points, row, driving)) continue;
+      if (!hasQueriedValue(points, row, driving)) continue;
       this.binding = binding;
       values.push(startHour, offsets[row] ?? 0);
       for (let slot = 0; slot < binding.slots.length; slot++) values.push(points.value(slot, row));
@@ -202,7 +209,7 @@ class PageCopy {
 }
 
 /** Wraps a copied point in a single-row batch. */
-function pointOf(binding: InputColumnBinding, values: readonly Value[]): QueryPointBatch {
+function pointOf(binding: InputColumnBinding, values: readonly CellValue[]): QueryPointBatch {
   const tags: (readonly [string, string])[] = [];
   for (const [slot, name] of binding.tagSlots) {
     const value = values[HEAD + slot];
@@ -217,9 +224,9 @@ class PointCopy implements PointBatch {
   readonly firstOffset: number;
   readonly lastOffset: number;
   readonly #binding: InputColumnBinding;
-  readonly #values: readonly Value[];
+  readonly #values: readonly CellValue[];
 
-  constructor(binding: InputColumnBinding, values: readonly Value[]) {
+  constructor(binding: InputColumnBinding, values: readonly CellValue[]) {
     this.startHour = Number(values[0]);
     this.firstOffset = Number(values[1]);
     this.lastOffset = this.firstOffset;
@@ -241,7 +248,7 @@ class PointCopy implements PointBatch {
   }
 }
 
-function columnOf(value: Value, type: ColumnType): Column | undefined {
+function columnOf(value: CellValue, type: ColumnType): Column | undefined {
   const present = undefined;
   switch (typeof value) {
     case "number": {

@@ -4,7 +4,7 @@
  */
 import type { Expression } from "../../ast.ts";
 import type { SelectContext } from "../../result.ts";
-import { anyExpression } from "../../walk.ts";
+import { someSubexpression } from "../../walk.ts";
 import type { SelectInput, SelectPlan } from "./plan.ts";
 
 /** The prefix of the warning about a name that none of the query's measurements has. */
@@ -40,7 +40,7 @@ function warnOfNames(plan: SelectPlan, context: SelectContext): void {
   const unknown = new Set<string>();
   const visit = (expression: Expression | undefined): void => {
     if (expression === undefined) return;
-    anyExpression(expression, (part) => {
+    someSubexpression(expression, (part) => {
       if (part.kind !== "reference") return false;
       if (!plan.inputs.some((input) => knows(input, part.name))) unknown.add(part.name);
       return false;

@@ -16,7 +16,7 @@ import { columnNames } from "../compile/column-names.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compileCachedRegex } from "./evaluate.ts";
 import type { SourceColumns } from "./expand.ts";
-import { expandDimensions, expandFields } from "./expand.ts";
+import { expandGroupByTags, expandFieldWildcards } from "./expand.ts";
 import type { RowSource } from "./row-source.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeRange } from "../compile/time-condition.ts";
@@ -29,13 +29,13 @@ export interface MeasurementInput {
 }
 
 /** The rows of a subquery or a join, which the outer query reads as points. */
-export interface RowInput {
+export interface SubqueryOrJoinInput {
   readonly kind: "rows";
   readonly source: RowSource;
   readonly columns: SourceColumns;
 }
 
-export type SelectInput = MeasurementInput | RowInput;
+export type SelectInput = MeasurementInput | SubqueryOrJoinInput;
 
 export interface InputColumn {
   readonly name: string;
@@ -75,9 +75,12 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
     for (const input of findInputs(source, settings, scope)) inputs.push(input);
   }
   const columns = mergedColumns(inputs);
-  const own = expandDimensions(statement.dimensions, columns);
+  const own = expandGroupByTags(statement.dimensions, columns);
   const dimensions = [...new Set([...own, ...settings.outerDimensions])].toSorted(compareKeys);
-  const expanded = expandFields(compiled.fields, { columns, dimensions: statement.dimensions });
+  const expanded = expandFieldWildcards(compiled.fields, {
+    columns,
+    dimensions: statement.dimensions,
+  });
   const fields = expanded.flatMap(withImplicitColumns);
   const typeOfReference = (reference: Reference): ColumnType =>
     castTargetType(reference) ?? uncastTypeOf(reference, columns);
@@ -172,7 +175,7 @@ function uniqueCalls(fields: readonly Field[]): Call[] {
   const visit = (expression: Expression): void => {
     if (expression.kind === "call") {
       if (isMathFunction(expression.name)) expression.args.forEach(visit);
-      else found.set(callKey(expression), expression);
+      else found.set(functionCallKey(expression), expression);
     } else if (expression.kind === "binary") {
       visit(expression.left);
       visit(expression.right);
@@ -183,7 +186,7 @@ function uniqueCalls(fields: readonly Field[]): Call[] {
 }
 
 /** Returns a string that identifies a call, so that equal calls have equal keys. */
-export function callKey(call: Call): string {
+export function functionCallKey(call: Call): string {
   const first = call.args[0];
   // Avoid slow JSON for the usual one-field call. This key starts with a digit, so it cannot
   // collide.

@@ -10,10 +10,10 @@ import type { ColumnSummary, PointBatch } from "../../../models/series/columns/s
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import { toNumberIfSafe } from "../../functions/int64.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
-import type { Value } from "../../result.ts";
+import type { CellValue } from "../../result.ts";
 import type { Tags } from "../../select-data.ts";
 import type { MixedTypeColumn } from "./cast-column.ts";
-import { castColumn, combineVariantColumns, combineVariantSummaries } from "./cast-column.ts";
+import { castColumn, mergeMixedTypeColumns, mergeMixedTypeSummaries } from "./cast-column.ts";
 import type { InputColumn } from "./plan.ts";
 
 /**
@@ -50,7 +50,7 @@ const absent = Symbol("absent");
 /** The source of an input column's values: a column, or a constant for all points. */
 interface SlotReader {
   readonly column: Column | undefined;
-  readonly constant: Value;
+  readonly constant: CellValue;
 }
 
 /**
@@ -95,14 +95,14 @@ export class QueryPointBatch {
     if (known !== undefined) return known === absent ? undefined : known;
     const mixed = this.binding.mixedSlots?.get(slot);
     const column =
-      mixed === undefined ? this.#cast(slot) : combineVariantColumns(this.#batch, mixed);
+      mixed === undefined ? this.#cast(slot) : mergeMixedTypeColumns(this.#batch, mixed);
     this.#columns[slot] = column ?? absent;
     return column;
   }
 
   #cast(slot: number): Column | undefined {
-    const place = this.binding.places[slot] ?? -1;
-    const own = place === -1 ? undefined : this.#batch.column(place);
+    const columnIndex = this.binding.places[slot] ?? -1;
+    const own = columnIndex === -1 ? undefined : this.#batch.column(columnIndex);
     return own && castColumn(own, this.binding.slots[slot]?.type ?? "unknown");
   }
 
@@ -110,22 +110,22 @@ export class QueryPointBatch {
    * Returns the summary of input column `slot` if one is stored and remains valid after the cast.
    */
   summary(slot: number): ColumnSummary | "absent" | undefined {
-    const place = this.binding.places[slot] ?? -1;
-    if (place === -1) return "absent";
+    const columnIndex = this.binding.places[slot] ?? -1;
+    if (columnIndex === -1) return "absent";
     const mixed = this.binding.mixedSlots?.get(slot);
-    if (mixed !== undefined) return combineVariantSummaries(this.#batch, mixed);
-    const summary = this.#batch.summary(place);
+    if (mixed !== undefined) return mergeMixedTypeSummaries(this.#batch, mixed);
+    const summary = this.#batch.summary(columnIndex);
     return this.binding.castSlots?.has(slot) === true && summary !== "absent" ? undefined : summary;
   }
 
   /**
    * Returns a point's value for the field or tag in input column `slot`, or null if it has none.
    */
-  value(slot: number, row: number): Value {
+  value(slot: number, row: number): CellValue {
     const { column, constant } = this.#readers[slot] ?? this.#makeReader(slot);
     if (column === undefined) return constant;
     if (column.present !== undefined && column.present[row] !== 1) return null;
-    return valueAt(column, row);
+    return columnValueAt(column, row);
   }
 
   #makeReader(slot: number): SlotReader {
@@ -133,7 +133,10 @@ export class QueryPointBatch {
     const reader =
       tag === undefined
         ? { column: this.column(slot), constant: null }
-        : { column: undefined, constant: tagValue(this.tags, tag) ?? (this.isRows ? "" : null) };
+        : {
+            column: undefined,
+            constant: findTagValue(this.tags, tag) ?? (this.isRows ? "" : null),
+          };
     this.#readers[slot] = reader;
     return reader;
   }
@@ -144,7 +147,7 @@ export class QueryPointBatch {
 }
 
 /** Returns the value of a tag, or undefined if the tag is missing or empty. */
-export function tagValue(tags: Tags, key: string): string | undefined {
+export function findTagValue(tags: Tags, key: string): string | undefined {
   for (const tag of tags) if (tag[0] === key) return tag[1] === "" ? undefined : tag[1];
   return undefined;
 }
@@ -154,7 +157,7 @@ export function hasValueAt(column: Column, row: number): boolean {
 }
 
 /** Returns the value in a row of a column. The value must be present. */
-export function valueAt(column: Column, row: number): FieldValue {
+export function columnValueAt(column: Column, row: number): FieldValue {
   const value = column.values[row] ?? 0;
   if (typeof value === "number" && column.type !== fieldType.boolean) return value;
   if (column.type === fieldType.boolean) return value === 1;
@@ -188,7 +191,7 @@ export class RowSubsetBatch implements PointBatch {
 
   column(field: number): Column | undefined {
     const column = this.#batch.column(field);
-    return column === undefined ? undefined : selectRows(column, this.#rows);
+    return column === undefined ? undefined : pickColumnRows(column, this.#rows);
   }
 
   summary(): undefined {
@@ -196,7 +199,7 @@ export class RowSubsetBatch implements PointBatch {
   }
 }
 
-export function selectRows(column: Column, rows: Uint32Array): Column {
+export function pickColumnRows(column: Column, rows: Uint32Array): Column {
   const { present } = column;
   const kept =
     present === undefined ? undefined : Uint8Array.from(rows, (row) => present[row] ?? 0);
@@ -249,7 +252,7 @@ const copyBindings = new WeakMap<InputColumnBinding, InputColumnBinding>();
 export function bindingForCopiedPoints(binding: InputColumnBinding): InputColumnBinding {
   return getOrCreate(copyBindings, binding, () => {
     const { slots, places, tagSlots, isRows } = binding;
-    const own = places.map((place, slot) => (place === -1 ? -1 : slot));
+    const own = places.map((columnIndex, slot) => (columnIndex === -1 ? -1 : slot));
     return { slots, places: own, tagSlots, isRows };
   });
 }

@@ -1,14 +1,14 @@
 /**
  * Evaluates the WHERE condition on tags and fields. Tag comparisons are evaluated once per series
  * (`evaluateTagComparisons`). Only the rest is evaluated for every point, a batch at a time
- * (`compileFilter`).
+ * (`compilePointFilter`).
  *
  * A name that is neither a field nor a tag is treated as a missing tag, whose value is "".
  */
 import type { BinaryExpression, BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
 import { isNumberType } from "../../../models/series/columns/field-type.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { anyExpression } from "../../walk.ts";
+import { someSubexpression } from "../../walk.ts";
 import type { CompiledExpression } from "./evaluate.ts";
 import { castValue, compileExpression, compileCachedRegex, literalValue } from "./evaluate.ts";
 import type { QueryPointBatch } from "./points.ts";
@@ -63,8 +63,8 @@ function reduceComparison(condition: BinaryExpression, names: TagLookup): Expres
     return bothTags(operator, names.tag(leftTag), names.tag(rightTag));
   }
   // Tags can only be compared for equality, or with a regular expression.
-  const isOfTag = leftTag !== undefined || rightTag !== undefined;
-  if (isOfTag && ["<", "<=", ">", ">="].includes(operator)) return false;
+  const isTagComparison = leftTag !== undefined || rightTag !== undefined;
+  if (isTagComparison && ["<", "<=", ">", ">="].includes(operator)) return false;
   return evaluateIfConstant({
     kind: "binary",
     operator,
@@ -81,13 +81,16 @@ function bothTags(operator: BinaryOperator, left: string, right: string): boolea
 function tagNamed(expression: Expression, names: TagLookup): string | undefined {
   if (expression.kind === "parens") return tagNamed(expression.inner, names);
   if (expression.kind !== "reference") return undefined;
-  return isTag(expression, names.isField) ? expression.name : undefined;
+  return isTagReference(expression, names.isField) ? expression.name : undefined;
 }
 
 /**
  * Returns whether a reference is to a tag. Without a cast, any name that is not a field is a tag.
  */
-export function isTag({ name, cast }: Reference, isField: (name: string) => boolean): boolean {
+export function isTagReference(
+  { name, cast }: Reference,
+  isField: (name: string) => boolean,
+): boolean {
   return cast === undefined ? !isField(name) : cast === "tag";
 }
 
@@ -128,7 +131,7 @@ function withTags(expression: Expression, names: TagLookup): Expression {
 
 /** Evaluates a condition that references no fields, and returns any other condition unchanged. */
 function evaluateIfConstant(condition: Expression): Expression | boolean {
-  if (anyExpression(condition, ({ kind }) => kind === "reference")) return condition;
+  if (someSubexpression(condition, ({ kind }) => kind === "reference")) return condition;
   const compiled = compileExpression<undefined>(condition, () => {
     throw new QueryError("invalid condition expression");
   });
@@ -139,18 +142,18 @@ function evaluateIfConstant(condition: Expression): Expression | boolean {
 export type PointFilter = (points: QueryPointBatch) => Uint8Array;
 
 /** A field that a filter reads. */
-export interface FilterField {
+export interface FilterInputColumn {
   readonly slot: number;
   readonly type: ColumnType;
 }
 
 /** Returns the input column index and type of a referenced field, taking its cast into account. */
-type FindField = (reference: Reference) => FilterField;
+type FindField = (reference: Reference) => FilterInputColumn;
 
-export function compileFilter(condition: Expression, fieldOf: FindField): PointFilter {
+export function compilePointFilter(condition: Expression, fieldOf: FindField): PointFilter {
   if (condition.kind === "binary" && ["AND", "OR"].includes(condition.operator)) {
-    const left = compileFilter(condition.left, fieldOf);
-    const right = compileFilter(condition.right, fieldOf);
+    const left = compilePointFilter(condition.left, fieldOf);
+    const right = compilePointFilter(condition.right, fieldOf);
     const isAnd = condition.operator === "AND";
     return (points) => combine(left(points), right(points), isAnd);
   }

@@ -1,12 +1,12 @@
 /** Reads the rows of a query one at a time, with one row of lookahead. */
-import type { Value } from "../../result.ts";
+import type { CellValue } from "../../result.ts";
 
-export type Row = readonly Value[];
+export type Row = readonly CellValue[];
 
 export class RowReader {
   readonly #source: AsyncIterator<readonly Row[]>;
   #rows: readonly Row[] = [];
-  #place = 0;
+  #position = 0;
   #isDone = false;
 
   constructor(source: AsyncIterable<readonly Row[]>) {
@@ -15,25 +15,25 @@ export class RowReader {
 
   /** The next row. It is undefined at the end, or if fill() must be awaited first. */
   get next(): Row | undefined {
-    return this.#rows[this.#place];
+    return this.#rows[this.#position];
   }
 
   /** Whether rows must be fetched before `next` is valid. */
   get isEmpty(): boolean {
-    return this.#place >= this.#rows.length && !this.#isDone;
+    return this.#position >= this.#rows.length && !this.#isDone;
   }
 
   async fill(): Promise<void> {
     while (this.isEmpty) {
       const { done, value } = await this.#source.next();
-      this.#place = 0;
+      this.#position = 0;
       this.#rows = done === true ? [] : value;
       this.#isDone = done === true;
     }
   }
 
   skip(): void {
-    this.#place += 1;
+    this.#position += 1;
   }
 }
 

@@ -6,10 +6,10 @@ import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { SourceColumns } from "./expand.ts";
 import type { RandomAccessList } from "./list.ts";
 import type { PausableWork } from "./pacer.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 
 /** One series of the result of a subquery, join or merge. */
-export interface RowGroup {
+export interface RowSourceSeries {
   readonly name: string;
   readonly tags: Tags;
   /** Whether the rows come from selectors, so that groups are concatenated, not merged by time. */
@@ -20,7 +20,7 @@ export interface RowGroup {
    */
   readonly tieColumns: readonly string[] | undefined;
   /** Returns the rows within the bounds as batches, in the query's time order. */
-  batches(bounds: TimeBounds): AsyncIterable<PointBatch>;
+  batches(bounds: ScanTimeBounds): AsyncIterable<PointBatch>;
 }
 
 export interface RowSource {
@@ -28,5 +28,5 @@ export interface RowSource {
   /** The column names, in the order of the batches' columns. */
   readonly columnNames: readonly string[];
   /** Returns the source's groups in result order. */
-  planGroups(): PausableWork<RandomAccessList<RowGroup>>;
+  planGroups(): PausableWork<RandomAccessList<RowSourceSeries>>;
 }

@@ -4,13 +4,13 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { BinaryExpression, Expression } from "../../ast.ts";
-import type { MeasurementInfo, SelectData } from "../../select-data.ts";
+import type { MeasurementInfo, SelectDataSource } from "../../select-data.ts";
 import { runWithoutPausing } from "./pacer.ts";
 import type { PausableWork } from "./pacer.ts";
-import { isTag, tagValueMatches } from "./predicate.ts";
+import { isTagReference, tagValueMatches } from "./predicate.ts";
 
 export interface FindSeriesOptions {
-  readonly data: SelectData;
+  readonly data: SelectDataSource;
   readonly info: MeasurementInfo;
   readonly isField: (name: string) => boolean;
 }
@@ -19,42 +19,45 @@ export interface FindSeriesOptions {
 const VALUES_PER_STEP = 256;
 
 /** Returns the ids of the candidate series in ascending order. */
-export function findSeries(
+export function findCandidateSeries(
   condition: Expression | undefined,
   options: FindSeriesOptions,
 ): Uint32Array {
-  return runWithoutPausing(findSeriesInSteps(condition, options));
+  return runWithoutPausing(findCandidateSeriesPausable(condition, options));
 }
 
 /**
- * Like findSeries(), but as a generator, so that the caller can yield to the event loop between
- * steps.
+ * Like findCandidateSeries(), but as a generator, so that the caller can yield to the event loop
+ * between steps.
  */
-export function* findSeriesInSteps(
+export function* findCandidateSeriesPausable(
   condition: Expression | undefined,
   options: FindSeriesOptions,
 ): PausableWork<Uint32Array> {
-  return (yield* bound(condition, options)) ?? options.data.allSeries(options.info);
+  return (yield* candidatesOf(condition, options)) ?? options.data.allSeries(options.info);
 }
 
 /** Returns the series for which the condition can be true, or undefined for all series. */
-function* bound(
+function* candidatesOf(
   condition: Expression | undefined,
   options: FindSeriesOptions,
 ): PausableWork<Uint32Array | undefined> {
   switch (condition?.kind) {
     case "parens":
-      return yield* bound(condition.inner, options);
+      return yield* candidatesOf(condition.inner, options);
     case "binary":
-      return yield* boundOfBinary(condition, options);
+      return yield* candidatesOfBinary(condition, options);
     case "in": {
       const { operand, items, isNegated } = condition;
-      if (isNegated || operand.kind !== "reference" || !isTag(operand, options.isField)) {
+      if (isNegated || operand.kind !== "reference" || !isTagReference(operand, options.isField)) {
         return undefined;
       }
       let all = noIds;
       for (const right of items) {
-        const set = yield* bound({ kind: "binary", operator: "=", left: operand, right }, options);
+        const set = yield* candidatesOf(
+          { kind: "binary", operator: "=", left: operand, right },
+          options,
+        );
         all = all && set ? unite(all, set) : undefined;
       }
       return all;
@@ -66,23 +69,23 @@ function* bound(
 
 const noIds: Uint32Array | undefined = new Uint32Array(0);
 
-function* boundOfBinary(
+function* candidatesOfBinary(
   condition: BinaryExpression,
   options: FindSeriesOptions,
 ): PausableWork<Uint32Array | undefined> {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
-    const one = yield* bound(left, options);
-    const two = yield* bound(right, options);
+    const one = yield* candidatesOf(left, options);
+    const two = yield* candidatesOf(right, options);
     if (operator === "OR") return one && two ? unite(one, two) : undefined;
     return one && two ? intersect(one, two) : (one ?? two);
   }
   const name = left.kind === "parens" ? left.inner : left;
-  if (name.kind !== "reference" || !isTag(name, options.isField)) return undefined;
-  return yield* boundOfTag(name.name, condition, options);
+  if (name.kind !== "reference" || !isTagReference(name, options.isField)) return undefined;
+  return yield* candidatesOfTag(name.name, condition, options);
 }
 
-function* boundOfTag(
+function* candidatesOfTag(
   key: string,
   condition: BinaryExpression,
   { data, info }: FindSeriesOptions,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { StreamHeap } from "./stream-heap.ts";
+import { StreamMergeHeap } from "./stream-heap.ts";
 
 /** The points of each stream as pairs of hour and offset, in scan order. */
 const streams = [
@@ -17,8 +17,8 @@ const streams = [
 ] as const;
 
 for (const isAscending of [true, false]) {
-  test(`StreamHeap gives points of all streams in order, ascending: ${isAscending}`, () => {
-    const heap = new StreamHeap(isAscending, (a, b) => a < b);
+  test(`StreamMergeHeap gives points of all streams in order, ascending: ${isAscending}`, () => {
+    const heap = new StreamMergeHeap(isAscending, (a, b) => a < b);
     const points = streams.map((each) => (isAscending ? [...each] : each.toReversed()));
     const stand = (stream: number): boolean => {
       const [hour, offset] = points[stream]?.[0] ?? [];

@@ -6,7 +6,7 @@
  * the order of InfluxDB 1.x. The heap therefore moves its elements exactly as 1.x does (Go's
  * container/heap, with one heap per shard that is filled in series order).
  */
-export class StreamHeap {
+export class StreamMergeHeap {
   /** The time of each stream's current point, as a window start hour and an offset. */
   readonly hours: number[] = [];
   readonly offsets: number[] = [];

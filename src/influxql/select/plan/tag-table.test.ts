@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unlimitedMemory } from "../../memory-account.ts";
+import { unlimitedMemoryAccount } from "../../memory-account.ts";
 import { runWithoutPausing } from "./pacer.ts";
-import { TagTable } from "./tag-table.ts";
+import { SeriesGroupingTable } from "./tag-table.ts";
 
-test("TagTable groups series by name and tags, and treats a missing tag as empty", () => {
-  const table = new TagTable(5, unlimitedMemory);
+test("SeriesGroupingTable groups series by name and tags, and treats a missing tag as empty", () => {
+  const table = new SeriesGroupingTable(5, unlimitedMemoryAccount);
   table.add("m", [
     ["host", "b"],
     ["zone", "1"],

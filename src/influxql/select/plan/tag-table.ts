@@ -15,7 +15,7 @@ const MEMBERS_PER_STEP = 4096;
 const TEXT_BYTES = 72;
 const NUMBER_BYTES = 4;
 
-export interface GroupedIndexes {
+export interface SeriesIndexesByGroup {
   /** The series indexes, sorted by group and then in stream order. */
   readonly places: Uint32Array;
   /** The start of each group in `places`, followed by the end of the last group. */
@@ -53,12 +53,12 @@ class TextColumn {
   *rank(): PausableWork<void> {
     this.#known.clear();
     const { texts, numbers } = this;
-    const places = Uint32Array.from(texts, (_text, place) => place);
+    const indexes = Uint32Array.from(texts, (_text, index) => index);
     const compare = (a: number, b: number): number => compareKeys(texts[a] ?? "", texts[b] ?? "");
-    const order = yield* stableSortIndexes(places, compare);
+    const order = yield* stableSortIndexes(indexes, compare);
     const ranks = new Uint32Array(texts.length + 1);
     for (let rank = 0; rank < order.length; rank++) ranks[(order[rank] ?? 0) + 1] = rank + 1;
-    this.texts = Array.from(order, (place) => texts[place] ?? "");
+    this.texts = Array.from(order, (index) => texts[index] ?? "");
     for (let member = 0; member < numbers.length; member++) {
       numbers[member] = ranks[numbers[member] ?? 0] ?? 0;
       if (member % MEMBERS_PER_STEP === 0) yield;
@@ -66,7 +66,7 @@ class TextColumn {
   }
 }
 
-export class TagTable {
+export class SeriesGroupingTable {
   readonly #capacity: number;
   readonly #memory: MemoryAccount;
   readonly #names: TextColumn;
@@ -114,7 +114,7 @@ export class TagTable {
    * in series key order if `isOrdered`, and otherwise in insertion order. No series may be added
    * afterwards.
    */
-  *group(dimensions: readonly string[], isOrdered: boolean): PausableWork<GroupedIndexes> {
+  *group(dimensions: readonly string[], isOrdered: boolean): PausableWork<SeriesIndexesByGroup> {
     yield* this.#names.rank();
     for (const column of this.#columns.values()) yield* column.rank();
     this.#sorted = [...this.#columns].toSorted(([a], [b]) => compareKeys(a, b));
@@ -130,14 +130,14 @@ export class TagTable {
     this.#memory.hold(this.#count * 4 * NUMBER_BYTES);
     const members = new Uint32Array(this.#count);
     for (let member = 0; member < members.length; member++) members[member] = member;
-    const places = yield* stableSortIndexes(members, compare);
+    const indexes = yield* stableSortIndexes(members, compare);
     const starts: number[] = [];
-    for (let at = 0; at < places.length; at++) {
-      const isNew = at === 0 || compareGroups(places[at - 1] ?? 0, places[at] ?? 0) !== 0;
+    for (let at = 0; at < indexes.length; at++) {
+      const isNew = at === 0 || compareGroups(indexes[at - 1] ?? 0, indexes[at] ?? 0) !== 0;
       if (isNew) starts.push(at);
       if (at % MEMBERS_PER_STEP === 0) yield;
     }
-    return { places, starts: Uint32Array.from([...starts, places.length]) };
+    return { places: indexes, starts: Uint32Array.from([...starts, indexes.length]) };
   }
 
   /**

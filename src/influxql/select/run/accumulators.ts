@@ -5,18 +5,18 @@
  */
 import type { Column } from "../../../models/series/columns/column.ts";
 import type { ColumnSummary } from "../../../models/series/columns/series-scan.ts";
-import type { Int } from "../../functions/int64.ts";
+import type { Int64Value } from "../../functions/int64.ts";
 import { addInt, subtractInt } from "../../functions/int64.ts";
 import { sequentialIndexes } from "../../functions/order-statistics.ts";
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
-import { intOf } from "../../functions/point-function.ts";
+import { fieldValueAsInt } from "../../functions/point-function.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
-import { unlimitedMemory } from "../../memory-account.ts";
+import { unlimitedMemoryAccount } from "../../memory-account.ts";
 import type { AccumulatorState } from "../../point-shards.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
-import { hasValueAt, valueAt } from "../plan/points.ts";
+import { hasValueAt, columnValueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
 
 export interface ColumnRowRange {
@@ -97,7 +97,7 @@ function countPresent({ present }: Column, from: number, to: number): number {
 
 /** Implements sum() and mean(). */
 export class SumAccumulator implements Accumulator {
-  readonly #sums: Int[] = [];
+  readonly #sums: Int64Value[] = [];
   readonly #counts: number[] = [];
   readonly #isMean: boolean;
   readonly #isInteger: boolean;
@@ -125,7 +125,7 @@ export class SumAccumulator implements Accumulator {
     return true;
   }
 
-  #add(slot: number, count: number, sum: Int): void {
+  #add(slot: number, count: number, sum: Int64Value): void {
     const before = this.#sums[slot];
     this.#counts[slot] = (this.#counts[slot] ?? 0) + count;
     if (before === undefined) this.#sums[slot] = sum;
@@ -145,7 +145,7 @@ export class SumAccumulator implements Accumulator {
 
   merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
     const count = Number(state[at]);
-    if (count > 0) this.#add(slot, count, intOf(state[at + 1] ?? 0));
+    if (count > 0) this.#add(slot, count, fieldValueAsInt(state[at + 1] ?? 0));
     return at + 2;
   }
 }
@@ -162,7 +162,7 @@ function sumFloats({ column, from, to }: ColumnRowRange): number {
   return sum;
 }
 
-function sumInts(span: ColumnRowRange): Int {
+function sumInts(span: ColumnRowRange): Int64Value {
   const { column, from, to } = span;
   const { values, present } = column;
   if (values instanceof Float64Array) {
@@ -176,10 +176,10 @@ function sumInts(span: ColumnRowRange): Int {
     // A small total is not enough: a partial sum may have been rounded.
     if (Number.isSafeInteger(magnitude)) return sum;
   }
-  let exact: Int = 0;
+  let exact: Int64Value = 0;
   for (let i = from; i < to; i++) {
     if (!hasValueAt(column, i)) continue;
-    const value = valueAt(column, i);
+    const value = columnValueAt(column, i);
     exact = addInt(exact, typeof value === "bigint" ? value : Number(value));
   }
   return exact;
@@ -209,7 +209,7 @@ export class SelectorAccumulator implements Accumulator {
     const { points, column, slot } = span;
     const row = this.#bestRow(span);
     if (row === -1) return;
-    const value = valueAt(column, row);
+    const value = columnValueAt(column, row);
     const before = this.#values[slot];
     if (before !== undefined && !this.#isBetter(slot, before, { value, points, row })) return;
     this.#values[slot] = value;
@@ -249,20 +249,20 @@ export class SelectorAccumulator implements Accumulator {
     }
   }
 
-  /** For equal values, the earlier point wins. For equal times, winsTimeTie() decides. */
+  /** For equal values, the earlier point wins. For equal times, winsFirstOrLastTie() decides. */
   #isBetter(slot: number, before: FieldValue, found: Required<AggregateResult>): boolean {
     const { value, points, row } = found;
     if (this.#kind === "min" && value !== before) return value < before;
     if (this.#kind === "max" && value !== before) return value > before;
     if (!this.#keepsPoint) return false;
-    const order = compareTimes(
+    const order = comparePointTimes(
       { points, row },
       { points: this.#points[slot] ?? points, row: this.#rows[slot] ?? 0 },
     );
     if (this.#kind === "last") {
-      return order > 0 || (order === 0 && winsTimeTie(value, before, "last"));
+      return order > 0 || (order === 0 && winsFirstOrLastTie(value, before, "last"));
     }
-    if (this.#kind === "first" && order === 0) return winsTimeTie(value, before, "first");
+    if (this.#kind === "first" && order === 0) return winsFirstOrLastTie(value, before, "first");
     return order < 0;
   }
 
@@ -290,7 +290,7 @@ export class SelectorAccumulator implements Accumulator {
 }
 
 /** Breaks a time tie for first() and last(). The greater value wins, but first() prefers false. */
-export function winsTimeTie(
+export function winsFirstOrLastTie(
   value: FieldValue,
   before: FieldValue,
   kind: "first" | "last",
@@ -339,7 +339,7 @@ function extremeRow(column: Column, { from, to }: Rows, sign: 1 | -1): number {
   let best: FieldValue = 0;
   for (let i = from; i < to; i++) {
     if (!hasValueAt(column, i)) continue;
-    const value = valueAt(column, i);
+    const value = columnValueAt(column, i);
     if (row !== -1 && (sign === 1 ? value <= best : value >= best)) continue;
     best = value;
     row = i;
@@ -353,7 +353,7 @@ export interface PointRef {
 }
 
 /** Compares two points by time. */
-export function compareTimes(a: PointRef, b: PointRef): number {
+export function comparePointTimes(a: PointRef, b: PointRef): number {
   const hours = a.points.startHour - b.points.startHour;
   const offsets = (a.points.offsets[a.row] ?? 0) - (b.points.offsets[b.row] ?? 0);
   return hours * 3.6e12 + offsets;
@@ -387,7 +387,8 @@ export class SpreadAccumulator implements Accumulator {
     const least = this.#least.results(slot)[0]?.value;
     const greatest = this.#greatest.results(slot)[0]?.value;
     if (least === undefined || greatest === undefined) return none;
-    if (this.#isInteger) return [{ value: subtractInt(intOf(greatest), intOf(least)) }];
+    if (this.#isInteger)
+      return [{ value: subtractInt(fieldValueAsInt(greatest), fieldValueAsInt(least)) }];
     return [{ value: Number(greatest) - Number(least) }];
   }
 
@@ -402,7 +403,7 @@ export class SpreadAccumulator implements Accumulator {
 }
 
 /** The buffered values of a window and, if they are kept, the batch and row of each. */
-export interface CollectedPoints {
+export interface BufferedPoints {
   readonly values: readonly FieldValue[];
   readonly points: readonly QueryPointBatch[];
   readonly rows: readonly number[];
@@ -411,22 +412,22 @@ export interface CollectedPoints {
 /**
  * The input that a function needs: only values, also their points, or the points sorted by time.
  */
-export type CollectMode = "values" | "points" | "points by time";
+export type PointBufferingMode = "values" | "points" | "points by time";
 
-export type CollectedPointsReducer = (
-  collected: CollectedPoints,
+export type BufferedPointsReducer = (
+  collected: BufferedPoints,
 ) => PausableWork<readonly AggregateResult[]>;
 
 /** Buffers all values of each window for functions such as median(). */
 export class BufferingAccumulator implements Accumulator {
   readonly #windows: { values: FieldValue[]; points: QueryPointBatch[]; rows: number[] }[] = [];
-  readonly #finish: CollectedPointsReducer;
-  readonly #keeping: CollectMode;
+  readonly #finish: BufferedPointsReducer;
+  readonly #keeping: PointBufferingMode;
   #heldMax = 0;
   #held = 0;
-  #memory: MemoryAccount = unlimitedMemory;
+  #memory: MemoryAccount = unlimitedMemoryAccount;
 
-  constructor(keeping: CollectMode, finish: CollectedPointsReducer) {
+  constructor(keeping: PointBufferingMode, finish: BufferedPointsReducer) {
     this.#keeping = keeping;
     this.#finish = finish;
   }
@@ -457,7 +458,7 @@ export class BufferingAccumulator implements Accumulator {
     this.#memory.hold((to - from) * this.#valueBytes);
     for (let i = from; i < to; i++) {
       if (!hasValueAt(column, i)) continue;
-      window.values.push(valueAt(column, i));
+      window.values.push(columnValueAt(column, i));
       if (this.#keeping === "values") continue;
       window.points.push(points);
       window.rows.push(i);
@@ -479,7 +480,7 @@ export class BufferingAccumulator implements Accumulator {
 /** The number of values processed between two chances to yield to the event loop. */
 const STEP = 16_384;
 
-function* inOrder(collected: CollectedPoints): PausableWork<CollectedPoints> {
+function* inOrder(collected: BufferedPoints): PausableWork<BufferedPoints> {
   const { values, points, rows } = collected;
   const compare = yield* makeTimeComparator(collected);
   let isInOrder = true;
@@ -500,11 +501,13 @@ function* inOrder(collected: CollectedPoints): PausableWork<CollectedPoints> {
   return sorted;
 }
 
-/** Returns a comparator that orders indexes of collected points by time, like compareTimes(). */
+/**
+ * Returns a comparator that orders indexes of collected points by time, like comparePointTimes().
+ */
 export function* makeTimeComparator({
   points,
   rows,
-}: CollectedPoints): PausableWork<(a: number, b: number) => number> {
+}: BufferedPoints): PausableWork<(a: number, b: number) => number> {
   const hours = new Float64Array(points.length);
   const offsets = new Float64Array(points.length);
   for (const [place, of] of points.entries()) {

@@ -10,33 +10,37 @@ import type { Call, Fill } from "../../ast.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import { TimeBuckets } from "./buckets.ts";
-import type { CallResultSeries } from "./call-series.ts";
-import { emptyCallResultSeries, fillValues, transformSeries } from "./call-series.ts";
+import type { FunctionResultSeries } from "./call-series.ts";
+import {
+  emptyFunctionResultSeries,
+  fillEmptyWindowsInPlace,
+  transformSeries,
+} from "./call-series.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import { findFirstOrLastPoint } from "./edge-point.ts";
-import type { ColumnAccumulator, WindowScan } from "./fold-points.ts";
+import type { ColumnAccumulator, WindowAggregationScan } from "./fold-points.ts";
 import { accumulateStreams } from "./fold-points.ts";
 import { makeAccumulator, partialResultKind } from "./make-accumulator.ts";
-import { makePointFunction } from "./make-point-function.ts";
-import { readValues } from "./merge-points.ts";
-import type { Pacer, PausableWork } from "../plan/pacer.ts";
+import { makePointTransform } from "./make-point-function.ts";
+import { forEachColumnValue } from "./merge-points.ts";
+import type { EventLoopPacer, PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
-import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
-import type { Value } from "../../result.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { FieldValue, PointStreamTransform } from "../../functions/point-function.ts";
+import type { CellValue } from "../../result.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
-import { maxWindowLengthNs, windowOf } from "../compile/windows.ts";
+import { maxWindowLengthNs, windowContaining } from "../compile/windows.ts";
 import type { GroupByInterval } from "../compile/windows.ts";
 import { isIntegerType } from "../../column-type.ts";
 import { wrapToUint64 } from "../../functions/int64.ts";
-import { intOf } from "../../functions/point-function.ts";
+import { fieldValueAsInt } from "../../functions/point-function.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
 export interface AggregateSettings {
   readonly plan: SelectPlan;
   readonly fill: Fill | undefined;
-  readonly bounds: TimeBounds;
+  readonly bounds: ScanTimeBounds;
   readonly hasStart: boolean;
   readonly bucketsMax: number;
   readonly heldMax: number;
@@ -50,15 +54,15 @@ export interface AggregateSettings {
   readonly tieSlots: readonly number[];
   /** Aggregates a group on the shards. Returns undefined if this scan cannot be pushed down. */
   readonly foldOnShards?:
-    | ((group: ResultGroup, scan: WindowScan) => Promise<void> | undefined)
+    | ((group: ResultGroup, scan: WindowAggregationScan) => Promise<void> | undefined)
     | undefined;
 }
 
 interface WindowLeaf extends ColumnAccumulator {
   readonly kind: "windows";
   readonly call: Call;
-  readonly scan: WindowScan;
-  readonly grid: Grid;
+  readonly scan: WindowAggregationScan;
+  readonly grid: WindowGrid;
 }
 
 /** A function that reads raw points in time order. */
@@ -69,7 +73,7 @@ interface PointLeaf {
 }
 
 /** A call of first() or last() over the whole time range. */
-interface EdgeLeaf {
+interface FirstOrLastLeaf {
   readonly kind: "edge";
   readonly call: Call;
   readonly slot: number;
@@ -81,7 +85,7 @@ interface Transformation {
   readonly input: CallNode;
 }
 
-type CallNode = WindowLeaf | PointLeaf | EdgeLeaf | Transformation;
+type CallNode = WindowLeaf | PointLeaf | FirstOrLastLeaf | Transformation;
 
 /** Number of results added to a series between two checks of whether to yield to the event loop. */
 const CELLS_PER_STEP = 1024;
@@ -89,7 +93,7 @@ const CELLS_PER_STEP = 1024;
 /** Computes the calls of a plan for one group at a time. */
 export class GroupAggregator {
   readonly #settings: AggregateSettings;
-  readonly #scans: WindowScan[] = [];
+  readonly #scans: WindowAggregationScan[] = [];
   readonly #nodes: readonly CallNode[];
 
   constructor(settings: AggregateSettings) {
@@ -98,14 +102,14 @@ export class GroupAggregator {
   }
 
   /** Returns the results for a group, in the order of the plan's calls. */
-  async compute(group: ResultGroup, pacer: Pacer): Promise<CallResultSeries[]> {
+  async compute(group: ResultGroup, pacer: EventLoopPacer): Promise<FunctionResultSeries[]> {
     this.reset();
     const { foldOnShards, tieSlots } = this.#settings;
     for (const scan of this.#scans) {
       await (foldOnShards?.(group, scan) ??
         accumulateStreams(group.streams, scan, { pacer, tieSlots }));
     }
-    const results: CallResultSeries[] = [];
+    const results: FunctionResultSeries[] = [];
     for (const node of this.#nodes) results.push(await this.#evaluate(node, group, pacer));
     return results;
   }
@@ -118,9 +122,9 @@ export class GroupAggregator {
     }
   }
 
-  #makeNode(call: Call, bounds: TimeBounds): CallNode {
+  #makeNode(call: Call, bounds: ScanTimeBounds): CallNode {
     const { plan, random, heldMax, memory, slotOf, tagSlotsOf } = this.#settings;
-    if (this.#isEdge(call)) return { kind: "edge", call, slot: slotOf(call) };
+    if (this.#isFirstOrLastLookup(call)) return { kind: "edge", call, slot: slotOf(call) };
     const type = inferExpressionType(call.args[0] ?? call, plan.typeOfReference);
     // The mean of unsigned integers is summed as floats, because large values would soon overflow.
     const isInteger = type === "integer" || (type === "unsigned" && call.name !== "mean");
@@ -151,7 +155,7 @@ export class GroupAggregator {
   }
 
   /** Returns whether the call is first() or last() over stored points without GROUP BY time. */
-  #isEdge({ name }: Call): boolean {
+  #isFirstOrLastLookup({ name }: Call): boolean {
     const { compiled, inputs } = this.#settings.plan;
     if (compiled.interval !== undefined || (name !== "first" && name !== "last")) return false;
     return inputs.every(({ kind }) => kind === "measurement");
@@ -168,7 +172,7 @@ export class GroupAggregator {
     return call.name === "mode" || (call.name === "percentile" && this.#keepsPoints(call));
   }
 
-  #makeWindowLeaf(call: Call, folding: ColumnAccumulator, bounds: TimeBounds): WindowLeaf {
+  #makeWindowLeaf(call: Call, folding: ColumnAccumulator, bounds: ScanTimeBounds): WindowLeaf {
     const { plan, bucketsMax, hasStart, fill } = this.#settings;
     const { interval } = plan.compiled;
     const isByTime = this.#needsOrder(call);
@@ -183,14 +187,14 @@ export class GroupAggregator {
       scan = { bounds, isByTime, buckets: new TimeBuckets(options), leaves: [] };
       this.#scans.push(scan);
     }
-    const grid = new Grid(interval, bounds, hasStart);
+    const grid = new WindowGrid(interval, bounds, hasStart);
     const leaf: WindowLeaf = { kind: "windows", call, ...folding, scan, grid };
     scan.leaves.push(leaf);
     return leaf;
   }
 
   /** Extends the bounds by one window before the first window in result order. */
-  #extend(bounds: TimeBounds): TimeBounds {
+  #extend(bounds: ScanTimeBounds): ScanTimeBounds {
     const { interval } = this.#settings.plan.compiled;
     if (interval === undefined) return bounds;
     const length = maxWindowLengthNs(interval);
@@ -198,7 +202,11 @@ export class GroupAggregator {
     return this.#settings.hasStart ? { ...bounds, from: bounds.from - length } : bounds;
   }
 
-  async #evaluate(node: CallNode, group: ResultGroup, pacer: Pacer): Promise<CallResultSeries> {
+  async #evaluate(
+    node: CallNode,
+    group: ResultGroup,
+    pacer: EventLoopPacer,
+  ): Promise<FunctionResultSeries> {
     switch (node.kind) {
       case "windows":
         return this.#finish(node, pacer);
@@ -214,8 +222,8 @@ export class GroupAggregator {
       }
       case "transformation": {
         const input = await this.#evaluate(node.input, group, pacer);
-        if (input === emptyCallResultSeries) return input;
-        return pacer.run(transformSeries(input, pointFunctionOf(node.call, this.#settings)));
+        if (input === emptyFunctionResultSeries) return input;
+        return pacer.run(transformSeries(input, pointTransformForCall(node.call, this.#settings)));
       }
     }
   }
@@ -223,11 +231,11 @@ export class GroupAggregator {
   async #runOverPoints(
     node: PointLeaf,
     group: ResultGroup,
-    pacer: Pacer,
-  ): Promise<CallResultSeries> {
-    const made = pointFunctionOf(node.call, this.#settings);
+    pacer: EventLoopPacer,
+  ): Promise<FunctionResultSeries> {
+    const made = pointTransformForCall(node.call, this.#settings);
     const times: bigint[] = [];
-    const values: Value[] = [];
+    const values: CellValue[] = [];
     const emit = (time: bigint, value: FieldValue): void => {
       times.push(time);
       values.push(value);
@@ -241,7 +249,7 @@ export class GroupAggregator {
       if (time !== undefined && value !== undefined && value !== null) push(time, value);
     };
     await neighbour(!bounds.isAscending);
-    await readValues(group.streams, { slot: node.slot, bounds, pacer }, push);
+    await forEachColumnValue(group.streams, { slot: node.slot, bounds, pacer }, push);
     await neighbour(bounds.isAscending);
     const rest = made.end?.(emit);
     if (rest !== undefined) await pacer.run(rest);
@@ -252,13 +260,13 @@ export class GroupAggregator {
   async #neighbourOf(
     { call, slot }: PointLeaf,
     group: ResultGroup,
-    { isLater, pacer }: { readonly isLater: boolean; readonly pacer: Pacer },
-  ): Promise<CallResultSeries> {
+    { isLater, pacer }: { readonly isLater: boolean; readonly pacer: EventLoopPacer },
+  ): Promise<FunctionResultSeries> {
     const { plan, bounds: inner, tieSlots } = this.#settings;
     const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
     const [from, to] = isLater ? [inner.to + 1n, TIME_MAX] : [TIME_MIN, inner.from - 1n];
     if (functionTraitsOf(call).spansGaps !== true || !isStored || from > to)
-      return emptyCallResultSeries;
+      return emptyFunctionResultSeries;
     const bounds = { ...inner, from, to };
     return findFirstOrLastPoint(group, {
       slot,
@@ -270,14 +278,14 @@ export class GroupAggregator {
     });
   }
 
-  async #finish(leaf: WindowLeaf, pacer: Pacer): Promise<CallResultSeries> {
+  async #finish(leaf: WindowLeaf, pacer: EventLoopPacer): Promise<FunctionResultSeries> {
     const { plan, fill, isSelector } = this.#settings;
     const { interval } = plan.compiled;
     const { accumulator, call, scan } = leaf;
     const ownTimes =
       isTopOrBottom(call) || call.name === "sample" || (isSelector && interval === undefined);
     const times: bigint[] = [];
-    const values: Value[] = [];
+    const values: CellValue[] = [];
     const points: (QueryPointBatch | undefined)[] = [];
     const rows: number[] = [];
     const type = inferExpressionType(call, plan.typeOfReference);
@@ -293,7 +301,7 @@ export class GroupAggregator {
       for (const cell of cells) {
         const row = cell.row ?? 0;
         times.push(ownTimes && cell.points !== undefined ? cell.points.time(row) : start);
-        values.push(type === "unsigned" ? wrapToUint64(intOf(cell.value)) : cell.value);
+        values.push(type === "unsigned" ? wrapToUint64(fieldValueAsInt(cell.value)) : cell.value);
         points.push(cell.points);
         rows.push(row);
         if (times.length % CELLS_PER_STEP === 0 && pacer.isDue()) await pacer.pause();
@@ -302,20 +310,24 @@ export class GroupAggregator {
     const series = { times, values, points, rows };
     const hasFill = interval !== undefined && fill?.mode !== "none";
     const isFilled = hasFill && functionTraitsOf(call).returnsRows !== true;
-    if (!isFilled || times.length === 0) return times.length === 0 ? emptyCallResultSeries : series;
+    if (!isFilled || times.length === 0)
+      return times.length === 0 ? emptyFunctionResultSeries : series;
     const hasAllWindows = scan.buckets.isDense && !ownTimes && singles === slots.length;
     if (hasAllWindows || leaf.grid.isFull(series)) return series;
     const filled = await pacer.run(leaf.grid.padEmptyWindows(series));
-    fillValues(filled.values, { fill, isCount: call.name === "count", type });
+    fillEmptyWindowsInPlace(filled.values, { fill, isCount: call.name === "count", type });
     return filled;
   }
 }
 
-export function pointFunctionOf(call: Call, settings: AggregateSettings): PointFunction {
+export function pointTransformForCall(
+  call: Call,
+  settings: AggregateSettings,
+): PointStreamTransform {
   const { plan, bounds, bucketsMax } = settings;
   const { interval, range } = plan.compiled;
   const type = call.args[0] && inferExpressionType(call.args[0], plan.typeOfReference);
-  return makePointFunction(call, {
+  return makePointTransform(call, {
     isAscending: bounds.isAscending,
     isInteger: isIntegerType(type),
     isUnsigned: type === "unsigned",
@@ -329,29 +341,31 @@ export function pointFunctionOf(call: Call, settings: AggregateSettings): PointF
 /**
  * Lists all windows from the start of the range (or the first point) to its end, in result order.
  */
-class Grid {
+class WindowGrid {
   readonly #interval: GroupByInterval | undefined;
-  readonly #bounds: TimeBounds;
+  readonly #bounds: ScanTimeBounds;
   readonly #hasStart: boolean;
   #known: bigint[] | undefined;
 
-  constructor(interval: GroupByInterval | undefined, bounds: TimeBounds, hasStart: boolean) {
+  constructor(interval: GroupByInterval | undefined, bounds: ScanTimeBounds, hasStart: boolean) {
     this.#interval = interval;
     this.#bounds = bounds;
     this.#hasStart = hasStart;
   }
 
   /** Returns whether the series is known to have a value for every window, and so needs no fill. */
-  isFull({ times, values }: CallResultSeries): boolean {
+  isFull({ times, values }: FunctionResultSeries): boolean {
     const known = this.#known;
     if (known?.length !== times.length || values.includes(null)) return false;
     return times.every((time, at) => time === known[at]);
   }
 
   /** Returns the series with a null inserted for every window that has no value. */
-  *padEmptyWindows(series: CallResultSeries): PausableWork<CallResultSeries & { values: Value[] }> {
+  *padEmptyWindows(
+    series: FunctionResultSeries,
+  ): PausableWork<FunctionResultSeries & { values: CellValue[] }> {
     const times = yield* this.#starts(series.times);
-    const values: Value[] = [];
+    const values: CellValue[] = [];
     const points: (QueryPointBatch | undefined)[] = [];
     const rows: number[] = [];
     let at = 0;
@@ -380,10 +394,10 @@ class Grid {
     const interval = this.#interval;
     const starts: bigint[] = [];
     if (interval === undefined) return starts;
-    for (let window = windowOf(interval, from); window.start <= to;) {
+    for (let window = windowContaining(interval, from); window.start <= to;) {
       starts.push(window.start);
       if (starts.length % CELLS_PER_STEP === 0) yield;
-      const next = windowOf(interval, window.end);
+      const next = windowContaining(interval, window.end);
       if (next.start <= window.start) break;
       window = next;
     }

@@ -9,9 +9,9 @@
 import { floorDivide } from "../../../base/bigints.ts";
 import { HOUR_NS_BIG, timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import { QueryError } from "../compile/query-error.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import type { GroupByInterval } from "../compile/windows.ts";
-import { hasUniformWindows, windowCount, windowOf } from "../compile/windows.ts";
+import { hasUniformWindows, countWindowsInRange, windowContaining } from "../compile/windows.ts";
 
 /** The maximum number of windows for dense numbering. */
 const DENSE_MAX = 100_000;
@@ -19,7 +19,7 @@ const DENSE_MAX = 100_000;
 export interface TimeBucketOptions {
   /** The GROUP BY interval, or undefined for a single window over the whole range. */
   readonly interval: GroupByInterval | undefined;
-  readonly bounds: TimeBounds;
+  readonly bounds: ScanTimeBounds;
   /** Whether the query specified a lower time bound. */
   readonly hasStart: boolean;
   /** The timestamp of the single window when there is no interval. */
@@ -49,10 +49,10 @@ export class TimeBuckets {
       this.#origin = options.stamp;
       return;
     }
-    const count = hasStart ? windowCount(interval, bounds.from, bounds.to) : Infinity;
+    const count = hasStart ? countWindowsInRange(interval, bounds.from, bounds.to) : Infinity;
     if (hasStart && options.countsEmpty) this.#checkCount(count);
     const uniform = hasUniformWindows(interval) && interval.ns < 2n ** 50n;
-    this.#origin = hasStart ? windowOf(interval, bounds.from).start : 0n;
+    this.#origin = hasStart ? windowContaining(interval, bounds.from).start : 0n;
     this.#denseCount = uniform && count <= DENSE_MAX ? count : 0;
     this.#uniform = uniform ? new UniformGrid(interval, this.#origin) : undefined;
   }
@@ -72,11 +72,11 @@ export class TimeBuckets {
   locate(startHour: number, offset: number): number {
     const grid = this.#uniform;
     if (grid === undefined) return this.#locateSlowly(startHour, offset);
-    const place = grid.windowIndexOf(startHour, offset);
+    const windowIndex = grid.windowIndexOf(startHour, offset);
     this.endOffset = grid.endOffset;
-    if (this.#denseCount > 0) return place;
-    const known = this.#slots.get(place);
-    return known ?? this.#add(place, timeAtOffset(startHour, offset));
+    if (this.#denseCount > 0) return windowIndex;
+    const known = this.#slots.get(windowIndex);
+    return known ?? this.#add(windowIndex, timeAtOffset(startHour, offset));
   }
 
   /** Returns the number of the window that begins at `start`. */
@@ -89,7 +89,7 @@ export class TimeBuckets {
     const { interval } = this.options;
     if (interval === undefined) return 0;
     const time = timeAtOffset(startHour, offset);
-    const { start, end } = windowOf(interval, time);
+    const { start, end } = windowContaining(interval, time);
     this.endOffset = Number(end - BigInt(startHour) * HOUR_NS_BIG);
     return this.#slots.get(start) ?? this.#add(start, time);
   }
@@ -99,8 +99,8 @@ export class TimeBuckets {
     const slot = this.#starts.length;
     this.#checkCount(slot + 1);
     if (interval !== undefined) {
-      if (countsEmpty) this.#checkCount(windowCount(interval, time, bounds.to));
-      this.#starts.push(windowOf(interval, time).start);
+      if (countsEmpty) this.#checkCount(countWindowsInRange(interval, time, bounds.to));
+      this.#starts.push(windowContaining(interval, time).start);
     }
     this.#slots.set(key, slot);
     return slot;
@@ -137,31 +137,31 @@ class UniformGrid {
   readonly #length: number;
   readonly #lengthNs: bigint;
   readonly #shift: bigint;
-  readonly #originPlace: bigint;
+  readonly #originWindowIndex: bigint;
   #hour = NaN;
   /**
    * The index of the window that contains the start of `#hour`, and the offset into that window.
    */
-  #hourPlace = 0;
-  #hourInto = 0;
+  #hourWindowIndex = 0;
+  #hourOffsetInWindow = 0;
 
   constructor(interval: GroupByInterval, origin: bigint) {
     this.#lengthNs = interval.ns;
     this.#length = Number(interval.ns);
     this.#shift = interval.offsetNs;
-    this.#originPlace = floorDivide(origin - interval.offsetNs, interval.ns);
+    this.#originWindowIndex = floorDivide(origin - interval.offsetNs, interval.ns);
   }
 
   windowIndexOf(startHour: number, offset: number): number {
     if (startHour !== this.#hour) {
       const at = BigInt(startHour) * HOUR_NS_BIG - this.#shift;
-      const place = floorDivide(at, this.#lengthNs);
+      const windowIndex = floorDivide(at, this.#lengthNs);
       this.#hour = startHour;
-      this.#hourPlace = Number(place - this.#originPlace);
-      this.#hourInto = Number(at - place * this.#lengthNs);
+      this.#hourWindowIndex = Number(windowIndex - this.#originWindowIndex);
+      this.#hourOffsetInWindow = Number(at - windowIndex * this.#lengthNs);
     }
-    const steps = Math.floor((offset + this.#hourInto) / this.#length);
-    this.endOffset = (steps + 1) * this.#length - this.#hourInto;
-    return this.#hourPlace + steps;
+    const steps = Math.floor((offset + this.#hourOffsetInWindow) / this.#length);
+    this.endOffset = (steps + 1) * this.#length - this.#hourOffsetInWindow;
+    return this.#hourWindowIndex + steps;
   }
 }

@@ -5,22 +5,22 @@
 import type { Fill } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { toIntegerInRange, wrapToInt64, truncateToInt } from "../../functions/int64.ts";
-import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
-import type { Value } from "../../result.ts";
+import type { FieldValue, PointStreamTransform } from "../../functions/point-function.ts";
+import type { CellValue } from "../../result.ts";
 import { isNumber } from "../plan/evaluate.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import { isIntegerType } from "../../column-type.ts";
 
-export interface CallResultSeries {
+export interface FunctionResultSeries {
   readonly times: readonly bigint[];
-  readonly values: readonly Value[];
+  readonly values: readonly CellValue[];
   /** The batch that each value was selected from, or undefined for a computed value. */
   readonly points: readonly (QueryPointBatch | undefined)[];
   readonly rows: readonly number[];
 }
 
-export const emptyCallResultSeries: CallResultSeries = {
+export const emptyFunctionResultSeries: FunctionResultSeries = {
   times: [],
   values: [],
   points: [],
@@ -32,11 +32,11 @@ const STEP = 8192;
 
 /** Applies a point function to a series, skipping empty windows. */
 export function* transformSeries(
-  series: CallResultSeries,
-  made: PointFunction,
-): PausableWork<CallResultSeries> {
+  series: FunctionResultSeries,
+  made: PointStreamTransform,
+): PausableWork<FunctionResultSeries> {
   const times: bigint[] = [];
-  const values: Value[] = [];
+  const values: CellValue[] = [];
   const emit = (time: bigint, value: FieldValue): void => {
     times.push(time);
     values.push(value);
@@ -53,19 +53,19 @@ export function* transformSeries(
 /**
  * Returns a call's value in a row that only other calls produced: null, except with fill(number).
  */
-export function missingCallValue(fill: Fill | undefined, type: ColumnType): Value {
+export function fillValueForMissingResult(fill: Fill | undefined, type: ColumnType): CellValue {
   return fill?.mode === "number" ? fillNumber(fill.value, type) : null;
 }
 
 /**
  * Returns the fill(number) value of a plain column, which is numeric whatever the column's type.
  */
-export function plainColumnFillValue(value: number | bigint, type: ColumnType): Value {
+export function plainColumnFillValue(value: number | bigint, type: ColumnType): CellValue {
   return isIntegerType(type) ? fillNumber(value, type) : Number(value);
 }
 
 /** Converts the argument of fill(number) to a column's type. */
-function fillNumber(value: number | bigint, type: ColumnType): Value {
+function fillNumber(value: number | bigint, type: ColumnType): CellValue {
   if (type === "float") return Number(value);
   if (type === "integer")
     return typeof value === "bigint" ? wrapToInt64(value) : truncateToInt(value);
@@ -82,7 +82,7 @@ export interface FillOptions {
 }
 
 /** Applies fill() in place to an array that has one value per window, in result order. */
-export function fillValues(values: Value[], options: FillOptions): void {
+export function fillEmptyWindowsInPlace(values: CellValue[], options: FillOptions): void {
   const { fill, isCount, type } = options;
   const mode = fill?.mode ?? "null";
   if (mode === "null" && !isCount) return;
@@ -90,8 +90,8 @@ export function fillValues(values: Value[], options: FillOptions): void {
     fillLinear(values, type);
     return;
   }
-  const constant = fillConstant(options);
-  let before: Value = null;
+  const constant = constantFillValue(options);
+  let before: CellValue = null;
   for (const [i, value] of values.entries()) {
     if (value !== null) before = value;
     else values[i] = mode === "previous" ? before : constant;
@@ -99,7 +99,7 @@ export function fillValues(values: Value[], options: FillOptions): void {
 }
 
 /** Returns the constant that fills empty windows, or null if the fill mode has no constant. */
-export function fillConstant({ fill, isCount, type }: FillOptions): Value {
+export function constantFillValue({ fill, isCount, type }: FillOptions): CellValue {
   if (fill?.mode === "number") return fillNumber(fill.value, type);
   return isCount && (fill?.mode ?? "null") === "null" ? 0 : null;
 }
@@ -108,16 +108,16 @@ export function fillConstant({ fill, isCount, type }: FillOptions): Value {
  * Interpolates for FILL(linear) at `at` windows after `from`, where `to` is `steps` windows away.
  */
 export function interpolateValue(
-  from: Value,
-  to: Value,
+  from: CellValue,
+  to: CellValue,
   { at, steps, type }: { readonly at: number; readonly steps: number; readonly type: ColumnType },
-): Value {
+): CellValue {
   if (!isNumber(from) || !isNumber(to)) return null;
   const filled = ((Number(to) - Number(from)) / steps) * at + Number(from);
   return isIntegerType(type) ? fillNumber(filled, type) : filled;
 }
 
-function fillLinear(values: Value[], type: ColumnType): void {
+function fillLinear(values: CellValue[], type: ColumnType): void {
   let before = -1;
   for (const [i, value] of values.entries()) {
     if (value === null) continue;

@@ -4,14 +4,14 @@
  * passes over all values instead, so the last digits may differ.
  */
 import type { AccumulatorState } from "../../point-shards.ts";
-import { hasValueAt, valueAt } from "../plan/points.ts";
+import { hasValueAt, columnValueAt } from "../plan/points.ts";
 import type { Accumulator, AggregateResult, ColumnRowRange } from "./accumulators.ts";
 
 type Moments = readonly [count: number, mean: number, squares: number];
 
 const nothing: Moments = [0, 0, 0];
 
-export class DeviationAccumulator implements Accumulator {
+export class StddevAccumulator implements Accumulator {
   readonly #windows: Moments[] = [];
 
   reset(): void {
@@ -21,10 +21,10 @@ export class DeviationAccumulator implements Accumulator {
   fold({ column, from, to, slot }: ColumnRowRange): void {
     let [count, mean, squares] = nothing;
     for (let i = from; i < to; i++) {
-      if (hasValueAt(column, i)) mean += (Number(valueAt(column, i)) - mean) / ++count;
+      if (hasValueAt(column, i)) mean += (Number(columnValueAt(column, i)) - mean) / ++count;
     }
     for (let i = from; i < to; i++) {
-      if (hasValueAt(column, i)) squares += (Number(valueAt(column, i)) - mean) ** 2;
+      if (hasValueAt(column, i)) squares += (Number(columnValueAt(column, i)) - mean) ** 2;
     }
     this.#add(slot, [count, mean, squares]);
   }

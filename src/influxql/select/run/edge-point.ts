@@ -4,15 +4,15 @@
  */
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { PointRef } from "./accumulators.ts";
-import { compareTimes, winsTimeTie } from "./accumulators.ts";
-import type { CallResultSeries } from "./call-series.ts";
-import { emptyCallResultSeries } from "./call-series.ts";
+import { comparePointTimes, winsFirstOrLastTie } from "./accumulators.ts";
+import type { FunctionResultSeries } from "./call-series.ts";
+import { emptyFunctionResultSeries } from "./call-series.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import { reversedList } from "../plan/list.ts";
-import type { MergeOptions, RowBlock } from "./merge-points.ts";
-import { mergePoints } from "./merge-points.ts";
+import type { PointMergeOptions, PointRefBlock } from "./merge-points.ts";
+import { mergePointStreams } from "./merge-points.ts";
 
-export interface FirstOrLastPointOptions extends Omit<MergeOptions, "driving" | "rowsWanted"> {
+export interface FirstOrLastPointOptions extends Omit<PointMergeOptions, "driving" | "rowsWanted"> {
   readonly slot: number;
   readonly isFirst: boolean;
   /** The timestamp of the result, or undefined to use the point's time. */
@@ -24,10 +24,10 @@ const COMPARED = 2;
 export async function findFirstOrLastPoint(
   group: ResultGroup,
   options: FirstOrLastPointOptions,
-): Promise<CallResultSeries> {
+): Promise<FunctionResultSeries> {
   const { slot, isFirst, bounds, time } = options;
   const streams = isFirst === bounds.isAscending ? group.streams : reversedList(group.streams);
-  const read = mergePoints(streams, {
+  const read = mergePointStreams(streams, {
     ...options,
     bounds: { ...bounds, isAscending: isFirst, takesFew: true },
     driving: [slot],
@@ -43,20 +43,20 @@ export async function findFirstOrLastPoint(
       rows: [best.row],
     };
   }
-  return emptyCallResultSeries;
+  return emptyFunctionResultSeries;
 }
 
 function bestOf(
-  { points, rows }: RowBlock,
+  { points, rows }: PointRefBlock,
   slot: number,
   kind: "first" | "last",
 ): PointRef | undefined {
-  const places = points.map((each, i) => ({ points: each, row: rows[i] ?? 0 }));
-  const [first, second] = places;
-  if (first === undefined || second === undefined || compareTimes(first, second) !== 0) {
+  const pointRefs = points.map((each, i) => ({ points: each, row: rows[i] ?? 0 }));
+  const [first, second] = pointRefs;
+  if (first === undefined || second === undefined || comparePointTimes(first, second) !== 0) {
     return first;
   }
-  return winsTimeTie(valueOf(second, slot), valueOf(first, slot), kind) ? second : first;
+  return winsFirstOrLastTie(valueOf(second, slot), valueOf(first, slot), kind) ? second : first;
 }
 
 function valueOf({ points, row }: PointRef, slot: number): FieldValue {

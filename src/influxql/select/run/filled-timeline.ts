@@ -1,17 +1,17 @@
 /** Implements FILL for timelines (timeline.ts) by supplying values for empty windows. */
 import type { ColumnType } from "../../column-type.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
-import { windowOf, windowsBetween } from "../compile/windows.ts";
+import { windowContaining, distanceInWindows } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
 import { interpolateValue } from "./call-series.ts";
 import {
   clampedWindowEnd,
   clampedWindowStart,
   enclosingWindow,
-  valuesAfter,
-  valuesBefore,
+  readValuesFrom,
+  readValuesBefore,
 } from "./timeline.ts";
-import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
+import type { TimedValue, TimedValueSource, TimelineReadContext } from "./timeline.ts";
 
 /**
  * The number of windows that are filled between two checks of whether to yield to the event loop.
@@ -22,11 +22,11 @@ const STEP = 1024;
  * Fills every empty window with a constant, even while the series is inactive (see
  * restrictToActiveWindows()).
  */
-export function filledWithConstant(
-  input: Timeline,
+export function withConstantFill(
+  input: TimedValueSource,
   value: FieldValue,
-  scope: TimelineScope,
-): Timeline {
+  scope: TimelineReadContext,
+): TimedValueSource {
   return {
     read: async (span, take) => {
       const values = await valuesIn(input, span);
@@ -37,7 +37,10 @@ export function filledWithConstant(
   };
 }
 
-export function filledWithPrevious(input: Timeline, scope: TimelineScope): Timeline {
+export function withPreviousFill(
+  input: TimedValueSource,
+  scope: TimelineReadContext,
+): TimedValueSource {
   const { gapNs } = scope;
   const fill: Filling["fill"] = (time, before) => {
     return before !== undefined && time - before.time <= gapNs ? before : undefined;
@@ -51,13 +54,17 @@ export function filledWithPrevious(input: Timeline, scope: TimelineScope): Timel
   };
 }
 
-export function filledLinearly(input: Timeline, type: ColumnType, scope: TimelineScope): Timeline {
+export function withLinearFill(
+  input: TimedValueSource,
+  type: ColumnType,
+  scope: TimelineReadContext,
+): TimedValueSource {
   const { interval, gapNs } = scope;
   const fill: Filling["fill"] = (time, before, after) => {
     if (before === undefined || after === undefined) return undefined;
     if (after.time - before.time > gapNs) return undefined;
-    const at = windowsBetween(interval, before.time, time);
-    const steps = windowsBetween(interval, before.time, after.time);
+    const at = distanceInWindows(interval, before.time, time);
+    const steps = distanceInWindows(interval, before.time, after.time);
     const value = interpolateValue(before.value, after.value, { at, steps, type });
     return value === null ? undefined : { value };
   };
@@ -67,14 +74,14 @@ export function filledLinearly(input: Timeline, type: ColumnType, scope: Timelin
       const last = values.at(-1);
       if (last === undefined) return;
       if (clampedWindowEnd(last.time, scope) < span.end) {
-        values.push(...(await valuesAfter(input, { edge: span.end, count: 1 }, scope)));
+        values.push(...(await readValuesFrom(input, { edge: span.end, count: 1 }, scope)));
       }
       await fillSpan(span, { values, fill, take }, scope);
     },
     mayHave: (span) => mayHaveSinceGap(input, span, scope),
     reach: async (span) => {
       const { start, end } = await upToNext(input, await input.reach(span), scope);
-      const [before] = await valuesBefore(input, { edge: start, count: 1 }, scope);
+      const [before] = await readValuesBefore(input, { edge: start, count: 1 }, scope);
       return { start: before === undefined ? start : clampedWindowEnd(before.time, scope), end };
     },
   };
@@ -85,11 +92,11 @@ export function filledLinearly(input: Timeline, type: ColumnType, scope: Timelin
  * `scope.gapNs` after a value of the timeline `signs`.
  */
 export function restrictToActiveWindows(
-  line: Timeline,
-  signs: Timeline,
-  scope: TimelineScope,
-): Timeline {
-  const alive = filledWithPrevious(signs, scope);
+  line: TimedValueSource,
+  signs: TimedValueSource,
+  scope: TimelineReadContext,
+): TimedValueSource {
+  const alive = withPreviousFill(signs, scope);
   return {
     read: async (span, take) => {
       const times = new Set<bigint>();
@@ -117,11 +124,11 @@ interface Filling {
 async function fillSpan(
   span: TimeWindow,
   { values, fill, take }: Filling,
-  { interval, pacer }: TimelineScope,
+  { interval, pacer }: TimelineReadContext,
 ): Promise<void> {
   let at = values.filter(({ time }) => time < span.start).length;
   for (let time = span.start, count = 1; time < span.end; count++) {
-    const { end } = windowOf(interval, time);
+    const { end } = windowContaining(interval, time);
     const first = at;
     for (let own = values[at]; own !== undefined && own.time < end; own = values[++at]) take(own);
     const filled = at > first ? undefined : fill(time, values[at - 1], values[at]);
@@ -132,7 +139,7 @@ async function fillSpan(
   }
 }
 
-async function valuesIn(input: Timeline, span: TimeWindow): Promise<TimedValue[]> {
+async function valuesIn(input: TimedValueSource, span: TimeWindow): Promise<TimedValue[]> {
   const values: TimedValue[] = [];
   await input.read(span, (value) => values.push(value));
   return values;
@@ -142,19 +149,19 @@ async function valuesIn(input: Timeline, span: TimeWindow): Promise<TimedValue[]
  * Returns the values of a time span, preceded by the previous value if the first window is empty.
  */
 async function withBefore(
-  input: Timeline,
+  input: TimedValueSource,
   span: TimeWindow,
-  scope: TimelineScope,
+  scope: TimelineReadContext,
 ): Promise<TimedValue[]> {
   const values = await valuesIn(input, span);
   if (values[0]?.time === span.start) return values;
-  return (await valuesBefore(input, { edge: span.start, count: 1 }, scope)).concat(values);
+  return (await readValuesBefore(input, { edge: span.start, count: 1 }, scope)).concat(values);
 }
 
 async function mayHaveSinceGap(
-  input: Timeline,
+  input: TimedValueSource,
   span: TimeWindow,
-  scope: TimelineScope,
+  scope: TimelineReadContext,
 ): Promise<boolean> {
   if (await input.mayHave(span)) return true;
   return input.mayHave({
@@ -165,11 +172,11 @@ async function mayHaveSinceGap(
 
 /** Extends a time span over the empty windows that follow it. */
 async function upToNext(
-  input: Timeline,
+  input: TimedValueSource,
   { start, end }: TimeWindow,
-  scope: TimelineScope,
+  scope: TimelineReadContext,
 ): Promise<TimeWindow> {
-  const [next] = await valuesAfter(input, { edge: end, count: 1 }, scope);
+  const [next] = await readValuesFrom(input, { edge: end, count: 1 }, scope);
   if (next !== undefined) return { start, end: clampedWindowStart(next.time, scope) };
   return { start, end: clampedWindowEnd(end + scope.gapNs, scope) };
 }

@@ -3,27 +3,27 @@
  * read one at a time, unless the result depends on the order of tied points. They are then merged
  * in the order of InfluxDB 1.x.
  */
-import type { PushedDownCall } from "../../point-shards.ts";
+import type { PushedDownAggregateCall } from "../../point-shards.ts";
 import type { Accumulator } from "./accumulators.ts";
 import type { TimeBuckets } from "./buckets.ts";
 import type { PointStream } from "../plan/groups.ts";
 import type { RandomAccessList } from "../plan/list.ts";
-import { readPoints } from "./merge-points.ts";
-import type { Pacer } from "../plan/pacer.ts";
+import { readPointBlocks } from "./merge-points.ts";
+import type { EventLoopPacer } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 
 /** An accumulator together with the index of the input column from which it reads values. */
 export interface ColumnAccumulator {
   readonly slot: number;
   readonly accumulator: Accumulator;
   /** The description of the call for shards, or undefined if it is not pushed down. */
-  readonly shared?: PushedDownCall | undefined;
+  readonly shared?: PushedDownAggregateCall | undefined;
 }
 
 /** A scan that feeds all per-window functions with the same time bounds. */
-export interface WindowScan {
-  readonly bounds: TimeBounds;
+export interface WindowAggregationScan {
+  readonly bounds: ScanTimeBounds;
   /** Whether the streams are merged by time, rather than read one after another. */
   readonly isByTime: boolean;
   readonly buckets: TimeBuckets;
@@ -31,13 +31,13 @@ export interface WindowScan {
 }
 
 interface FoldOptions {
-  readonly pacer: Pacer;
+  readonly pacer: EventLoopPacer;
   readonly tieSlots: readonly number[];
 }
 
 export async function accumulateStreams(
   streams: RandomAccessList<PointStream>,
-  scan: WindowScan,
+  scan: WindowAggregationScan,
   options: FoldOptions,
 ): Promise<void> {
   const isInOrder = streams.length === 1 && scan.bounds.isAscending;
@@ -62,7 +62,7 @@ export async function accumulateStreams(
 
 export function accumulatePoints(
   points: QueryPointBatch,
-  { buckets, leaves }: Pick<WindowScan, "buckets" | "leaves">,
+  { buckets, leaves }: Pick<WindowAggregationScan, "buckets" | "leaves">,
 ): void {
   const slot = buckets.locate(points.startHour, points.firstOffset);
   if (points.lastOffset < buckets.endOffset) {
@@ -118,12 +118,12 @@ function foldWhole(
 
 async function foldByTime(
   streams: RandomAccessList<PointStream>,
-  { bounds, buckets, leaves }: WindowScan,
+  { bounds, buckets, leaves }: WindowAggregationScan,
   { pacer, tieSlots }: FoldOptions,
 ): Promise<void> {
   for (const { slot, accumulator } of leaves) {
     const options = { bounds, pacer, tieSlots, driving: [slot], rowsWanted: Infinity };
-    for await (const block of readPoints(streams, options)) {
+    for await (const block of readPointBlocks(streams, options)) {
       for (const [i, points] of block.points.entries()) {
         const from = block.rows[i] ?? 0;
         const column = points.column(slot);

@@ -3,14 +3,14 @@
  * planner adds the start column as a separate call. Both calls use this accumulator class, so their
  * rows are in the same order.
  */
-import type { BinOptions } from "../../functions/histogram.ts";
+import type { HistogramBinOptions } from "../../functions/histogram.ts";
 import { histogramBinStart } from "../../functions/histogram.ts";
 import type { AccumulatorState } from "../../point-shards.ts";
 import type { Accumulator, AggregateResult, ColumnRowRange } from "./accumulators.ts";
-import { hasValueAt, valueAt } from "../plan/points.ts";
+import { hasValueAt, columnValueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
 
-export interface HistogramOptions extends BinOptions {
+export interface HistogramOptions extends HistogramBinOptions {
   /** Whether the results are the starts of the bins, and not their counts. */
   readonly givesStarts: boolean;
   /** The maximum number of bins in memory, or 0 for no limit. */
@@ -37,7 +37,7 @@ export class HistogramAccumulator implements Accumulator {
     const before = counts.size;
     for (let i = from; i < to; i++) {
       if (!hasValueAt(column, i)) continue;
-      const start = histogramBinStart(Number(valueAt(column, i)), this.#options);
+      const start = histogramBinStart(Number(columnValueAt(column, i)), this.#options);
       if (start !== undefined) counts.set(start, (counts.get(start) ?? 0) + 1);
     }
     this.#hold(counts.size - before);

@@ -6,28 +6,28 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";
 import { functionTraitsOf } from "../../functions/function-traits.ts";
-import { lookbackOf } from "../../functions/function-lookback.ts";
-import type { PointFunction } from "../../functions/point-function.ts";
-import type { Value } from "../../result.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import { functionLookbackOf } from "../../functions/function-lookback.ts";
+import type { PointStreamTransform } from "../../functions/point-function.ts";
+import type { CellValue } from "../../result.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
-import { windowOf } from "../compile/windows.ts";
+import { windowContaining } from "../compile/windows.ts";
 import type { GroupByInterval, TimeWindow } from "../compile/windows.ts";
 import type { ResultGroup } from "../plan/groups.ts";
-import type { Pacer } from "../plan/pacer.ts";
-import { GroupAggregator, pointFunctionOf } from "./aggregate.ts";
+import type { EventLoopPacer } from "../plan/pacer.ts";
+import { GroupAggregator, pointTransformForCall } from "./aggregate.ts";
 import type { AggregateSettings } from "./aggregate.ts";
-import { emptyCallResultSeries, fillConstant } from "./call-series.ts";
-import type { CallResultSeries } from "./call-series.ts";
+import { emptyFunctionResultSeries, constantFillValue } from "./call-series.ts";
+import type { FunctionResultSeries } from "./call-series.ts";
 import {
-  filledLinearly,
-  filledWithConstant,
-  filledWithPrevious,
+  withLinearFill,
+  withConstantFill,
+  withPreviousFill,
   restrictToActiveWindows,
 } from "./filled-timeline.ts";
-import { readValues, firstTimeOfAnyStream } from "./merge-points.ts";
-import { cacheAroundTimeSpan, enclosingWindow } from "./timeline.ts";
-import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
+import { forEachColumnValue, firstTimeOfAnyStream } from "./merge-points.ts";
+import { withAdjacentValuesCache, enclosingWindow } from "./timeline.ts";
+import type { TimedValue, TimedValueSource, TimelineReadContext } from "./timeline.ts";
 import { transformTimeline } from "./transformed-timeline.ts";
 
 /**
@@ -39,7 +39,7 @@ const AGGREGATIONS_MAX = 64;
 export interface IncrementalAggregatorSettings extends AggregateSettings {
   readonly interval: GroupByInterval;
   readonly gapNs: bigint;
-  readonly pacer: Pacer;
+  readonly pacer: EventLoopPacer;
 }
 
 /** The state of the reads for one group. */
@@ -48,12 +48,12 @@ interface GroupReads {
   /** The requested time span. */
   readonly wanted: TimeWindow;
   /** The cached results of the per-window aggregates, keyed by time span. */
-  readonly windows: Map<string, Promise<readonly CallResultSeries[]>>;
+  readonly windows: Map<string, Promise<readonly FunctionResultSeries[]>>;
 }
 
 export class IncrementalAggregator {
   readonly #settings: IncrementalAggregatorSettings;
-  readonly #scope: TimelineScope;
+  readonly #scope: TimelineReadContext;
   /** The innermost per-window aggregate of each call that has one. */
   readonly #leaves: readonly Call[];
   readonly #aggregations = new Map<string, GroupAggregator>();
@@ -66,19 +66,19 @@ export class IncrementalAggregator {
   }
 
   /** Returns the results of the plan's calls for the windows within the bounds. */
-  async compute(group: ResultGroup, bounds: TimeBounds): Promise<CallResultSeries[]> {
+  async compute(group: ResultGroup, bounds: ScanTimeBounds): Promise<FunctionResultSeries[]> {
     const span = this.#windowsOf(bounds);
-    const results: CallResultSeries[] = [];
+    const results: FunctionResultSeries[] = [];
     for (const line of this.#timelines(group, span)) {
       const values: TimedValue[] = [];
       if (await line.mayHave(span)) await line.read(span, (value) => values.push(value));
-      results.push(values.length === 0 ? emptyCallResultSeries : seriesOf(values));
+      results.push(values.length === 0 ? emptyFunctionResultSeries : seriesOf(values));
     }
     return results;
   }
 
   /** Returns the windows whose results depend on the points within the bounds. */
-  async affectedWindows(group: ResultGroup, bounds: TimeBounds): Promise<TimeWindow> {
+  async affectedWindows(group: ResultGroup, bounds: ScanTimeBounds): Promise<TimeWindow> {
     const span = this.#windowsOf(bounds);
     let all = span;
     for (const line of this.#timelines(group, span))
@@ -86,12 +86,15 @@ export class IncrementalAggregator {
     return all;
   }
 
-  #windowsOf({ from, to }: TimeBounds): TimeWindow {
+  #windowsOf({ from, to }: ScanTimeBounds): TimeWindow {
     const { interval } = this.#settings;
-    return { start: windowOf(interval, from).start, end: windowOf(interval, to).end };
+    return {
+      start: windowContaining(interval, from).start,
+      end: windowContaining(interval, to).end,
+    };
   }
 
-  #timelines(group: ResultGroup, wanted: TimeWindow): Timeline[] {
+  #timelines(group: ResultGroup, wanted: TimeWindow): TimedValueSource[] {
     const { plan, fill } = this.#settings;
     const reads: GroupReads = { group, wanted, windows: new Map() };
     // With several calls, FILL(previous) also fills rows for which a transformation has no result.
@@ -99,45 +102,46 @@ export class IncrementalAggregator {
     return plan.calls.map((call) => {
       const line = this.#timeline(call, reads);
       const leaf = leafOf(call);
-      if (fillsRows && leaf !== call) return filledWithPrevious(line, this.#scope);
+      if (fillsRows && leaf !== call) return withPreviousFill(line, this.#scope);
       if (leaf === undefined || this.#constantOf(leaf) === null) return line;
       return restrictToActiveWindows(line, this.#aggregateTimeline(leaf, reads), this.#scope);
     });
   }
 
-  #timeline(call: Call, reads: GroupReads): Timeline {
-    const memory = lookbackOf(call);
+  #timeline(call: Call, reads: GroupReads): TimedValueSource {
+    const memory = functionLookbackOf(call);
     if (memory === undefined) return this.#filled(call, this.#aggregateTimeline(call, reads));
     const [inner] = call.args;
     const input =
       inner?.kind === "call" ? this.#timeline(inner, reads) : this.#pointTimeline(call, reads);
-    const make = (): PointFunction => pointFunctionOf(call, this.#settings);
+    const make = (): PointStreamTransform => pointTransformForCall(call, this.#settings);
     return transformTimeline(input, { ...memory, make }, this.#scope);
   }
 
-  #filled(leaf: Call, line: Timeline): Timeline {
+  #filled(leaf: Call, line: TimedValueSource): TimedValueSource {
     const { plan, fill } = this.#settings;
     if (functionTraitsOf(leaf).returnsRows === true) return line;
-    if (fill?.mode === "previous") return filledWithPrevious(line, this.#scope);
+    if (fill?.mode === "previous") return withPreviousFill(line, this.#scope);
     if (fill?.mode === "linear") {
-      return filledLinearly(line, inferExpressionType(leaf, plan.typeOfReference), this.#scope);
+      return withLinearFill(line, inferExpressionType(leaf, plan.typeOfReference), this.#scope);
     }
     const constant = this.#constantOf(leaf);
-    return constant === null ? line : filledWithConstant(line, constant, this.#scope);
+    return constant === null ? line : withConstantFill(line, constant, this.#scope);
   }
 
   /** Returns the constant that fills an aggregate's empty windows, or null if there is none. */
-  #constantOf(leaf: Call): Value {
+  #constantOf(leaf: Call): CellValue {
     const { plan, fill } = this.#settings;
     if (functionTraitsOf(leaf).returnsRows === true) return null;
     const type = inferExpressionType(leaf, plan.typeOfReference);
-    return fillConstant({ fill, isCount: leaf.name === "count", type });
+    return constantFillValue({ fill, isCount: leaf.name === "count", type });
   }
 
-  #aggregateTimeline(leaf: Call, reads: GroupReads): Timeline {
-    const resultsIn = async (span: TimeWindow): Promise<CallResultSeries> => {
+  #aggregateTimeline(leaf: Call, reads: GroupReads): TimedValueSource {
+    const resultsIn = async (span: TimeWindow): Promise<FunctionResultSeries> => {
       return (
-        (await this.#aggregate(span, reads))[this.#leaves.indexOf(leaf)] ?? emptyCallResultSeries
+        (await this.#aggregate(span, reads))[this.#leaves.indexOf(leaf)] ??
+        emptyFunctionResultSeries
       );
     };
     return {
@@ -157,17 +161,17 @@ export class IncrementalAggregator {
     };
   }
 
-  #pointTimeline(call: Call, { group, wanted }: GroupReads): Timeline {
+  #pointTimeline(call: Call, { group, wanted }: GroupReads): TimedValueSource {
     const { slotOf, pacer } = this.#settings;
-    const line: Timeline = {
+    const line: TimedValueSource = {
       read: (span, take) => {
         const options = { slot: slotOf(call), bounds: this.#boundsOf(span), pacer };
-        return readValues(group.streams, options, (time, value) => take({ time, value }));
+        return forEachColumnValue(group.streams, options, (time, value) => take({ time, value }));
       },
       mayHave: (span) => this.#mayHavePoints(group, span),
       reach: async (span) => span,
     };
-    return cacheAroundTimeSpan(line, wanted, this.#scope);
+    return withAdjacentValuesCache(line, wanted, this.#scope);
   }
 
   async #mayHavePoints(group: ResultGroup, span: TimeWindow): Promise<boolean> {
@@ -180,7 +184,7 @@ export class IncrementalAggregator {
   #aggregate(
     span: TimeWindow,
     { group, windows }: GroupReads,
-  ): Promise<readonly CallResultSeries[]> {
+  ): Promise<readonly FunctionResultSeries[]> {
     const key = `${span.start} ${span.end}`;
     return getOrCreate(windows, key, () => {
       const aggregation = this.#aggregations.get(key) ?? this.#addAggregation(key, span);
@@ -201,7 +205,7 @@ export class IncrementalAggregator {
     return aggregation;
   }
 
-  #boundsOf({ start, end }: TimeWindow): TimeBounds {
+  #boundsOf({ start, end }: TimeWindow): ScanTimeBounds {
     const { from, to } = this.#settings.bounds;
     return { from: start > from ? start : from, to: end <= to ? end - 1n : to, isAscending: true };
   }
@@ -211,12 +215,12 @@ export class IncrementalAggregator {
  * Returns the innermost per-window aggregate of a call, or undefined if the call reads raw points.
  */
 function leafOf(call: Call): Call | undefined {
-  if (lookbackOf(call) === undefined) return call;
+  if (functionLookbackOf(call) === undefined) return call;
   const [inner] = call.args;
   return inner?.kind === "call" ? leafOf(inner) : undefined;
 }
 
-function seriesOf(values: readonly TimedValue[]): CallResultSeries {
+function seriesOf(values: readonly TimedValue[]): FunctionResultSeries {
   return {
     times: values.map(({ time }) => time),
     values: values.map(({ value }) => value),

@@ -77,7 +77,7 @@ function isFirst(left: bigint | undefined, right: bigint, isAscending: boolean):
 }
 
 /** Consumes and returns the reader's next rows that have the given time. */
-async function takeTime(reader: RowReader, time: bigint): Promise<Row[]> {
+async function readRowsAtTime(reader: RowReader, time: bigint): Promise<Row[]> {
   const rows: Row[] = [];
   for (;;) {
     if (reader.isEmpty) await reader.fill();
@@ -104,8 +104,8 @@ async function* equalRows(
     const timeA = a === undefined ? undefined : timeOfRow(a);
     const timeB = b === undefined ? undefined : timeOfRow(b);
     if (a !== undefined && timeA !== undefined && timeA === timeB) {
-      const others = await takeTime(two, timeA);
-      for (const row of await takeTime(one, timeA)) {
+      const others = await readRowsAtTime(two, timeA);
+      for (const row of await readRowsAtTime(one, timeA)) {
         for (const other of others) yield [...row, ...other.slice(1)];
       }
     } else if (b === undefined || isFirst(timeA, timeOfRow(b), isAscending)) {

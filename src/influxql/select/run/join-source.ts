@@ -16,10 +16,10 @@ import { LazyList, mapList } from "../plan/list.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { Row } from "../plan/row-reader.ts";
 import { RowReader, timeOfRow } from "../plan/row-reader.ts";
-import type { RowGroup, RowSource } from "../plan/row-source.ts";
-import type { SelectRun } from "./run-select.ts";
-import { rowBatches } from "./subquery-source.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { RowSourceSeries, RowSource } from "../plan/row-source.ts";
+import type { SelectExecution } from "./run-select.ts";
+import { rowsToPointBatches } from "./subquery-source.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 
 export interface JoinInput {
   /**
@@ -28,10 +28,10 @@ export interface JoinInput {
   readonly alias: string;
   /** The side's contribution to the name of the joined series. */
   readonly title: string;
-  readonly run: SelectRun;
+  readonly run: SelectExecution;
 }
 
-export interface JoinSourceOptions {
+export interface JoinRowSourceOptions {
   readonly type: JoinType;
   readonly toleranceNs: bigint | undefined;
   readonly dimensions: readonly string[];
@@ -53,14 +53,14 @@ interface MatchedGroup {
   readonly groups: (ResultGroup | undefined)[];
 }
 
-export class JoinSource implements RowSource {
+export class JoinRowSource implements RowSource {
   readonly columns: SourceColumns;
   readonly columnNames: readonly string[];
   readonly #types: readonly ColumnType[];
   readonly #sides: readonly JoinInput[];
-  readonly #options: JoinSourceOptions;
+  readonly #options: JoinRowSourceOptions;
 
-  constructor(sides: readonly JoinInput[], options: JoinSourceOptions) {
+  constructor(sides: readonly JoinInput[], options: JoinRowSourceOptions) {
     const names = sides.flatMap(({ alias, run }) =>
       run.plan.columns.slice(1).map((column) => (alias === "" ? column : `${alias}.${column}`)),
     );
@@ -75,12 +75,12 @@ export class JoinSource implements RowSource {
     this.#options = options;
   }
 
-  *planGroups(): PausableWork<RandomAccessList<RowGroup>> {
+  *planGroups(): PausableWork<RandomAccessList<RowSourceSeries>> {
     const { type, memory } = this.#options;
     const isFirstOnly = type === "left" || type === "asof";
-    const isWanted = (places: GroupIndexes): boolean => {
-      const needed = isFirstOnly ? places.slice(0, 1) : places;
-      return type === "full" || needed.every((place) => place !== undefined);
+    const isWanted = (indexes: GroupIndexes): boolean => {
+      const needed = isFirstOnly ? indexes.slice(0, 1) : indexes;
+      return type === "full" || needed.every((index) => index !== undefined);
     };
     const name = this.#sides.map(({ title }) => title).join("_join_");
     return mapList(yield* matchGroups(this.#sides, isWanted, memory), (matched) => ({
@@ -92,7 +92,7 @@ export class JoinSource implements RowSource {
     }));
   }
 
-  #rows({ groups }: MatchedGroup, bounds: TimeBounds): AsyncIterable<Row> {
+  #rows({ groups }: MatchedGroup, bounds: ScanTimeBounds): AsyncIterable<Row> {
     const sides = this.#sides.map(({ run }, side): JoinSide => {
       const group = groups[side];
       return {
@@ -112,7 +112,7 @@ const mergedName = "merged";
 const originColumn = "_orig_series";
 
 /** Merges the rows of all sides into one time-ordered stream. */
-export class MergeSource implements RowSource {
+export class MergeRowSource implements RowSource {
   readonly columns: SourceColumns;
   readonly columnNames: readonly string[];
   readonly #types: readonly ColumnType[];
@@ -133,7 +133,7 @@ export class MergeSource implements RowSource {
     this.#memory = memory;
   }
 
-  *planGroups(): PausableWork<RandomAccessList<RowGroup>> {
+  *planGroups(): PausableWork<RandomAccessList<RowSourceSeries>> {
     return mapList(yield* matchGroups(this.#sides, () => true, this.#memory), (matched) => ({
       name: mergedName,
       tags: matched.tags,
@@ -143,13 +143,13 @@ export class MergeSource implements RowSource {
     }));
   }
 
-  async *#rows({ groups }: MatchedGroup, bounds: TimeBounds): AsyncGenerator<Row> {
+  async *#rows({ groups }: MatchedGroup, bounds: ScanTimeBounds): AsyncGenerator<Row> {
     const { isAscending } = bounds;
     const readers = this.#sides.map(({ run, alias }, side) => {
       const group = groups[side];
-      const places = this.columnNames.map((name) => run.plan.columns.indexOf(name, 1));
+      const indexes = this.columnNames.map((name) => run.plan.columns.indexOf(name, 1));
       const rows = group === undefined ? noRows() : run.rows(group, bounds);
-      return { reader: new RowReader(rows), places, alias: group?.name ?? alias };
+      return { reader: new RowReader(rows), places: indexes, alias: group?.name ?? alias };
     });
     for (;;) {
       let next: (typeof readers)[number] | undefined;
@@ -188,7 +188,7 @@ type GroupIndexes = readonly (number | undefined)[];
 /** Matches the groups with equal tags across sides. Tags are unique within each side. */
 function* matchGroups(
   sides: readonly JoinInput[],
-  isWanted: (places: GroupIndexes) => boolean,
+  isWanted: (indexes: GroupIndexes) => boolean,
   memory: MemoryAccount,
 ): PausableWork<RandomAccessList<MatchedGroup>> {
   const matched = new Map<string, (number | undefined)[]>();
@@ -197,13 +197,13 @@ function* matchGroups(
     const groups = yield* run.planGroups();
     lists.push(groups);
     memory.hold(groups.length * MATCH_BYTES);
-    let place = 0;
+    let index = 0;
     for (const { tags } of groups) {
       const key = tags.map(([, value]) => value).join("\0");
-      let places = matched.get(key);
-      if (places === undefined) matched.set(key, (places = sides.map(() => undefined)));
-      places[side] = place++;
-      if (place % GROUPS_PER_STEP === 0) yield;
+      let indexes = matched.get(key);
+      if (indexes === undefined) matched.set(key, (indexes = sides.map(() => undefined)));
+      indexes[side] = index++;
+      if (index % GROUPS_PER_STEP === 0) yield;
     }
   }
   const entries = [...matched].filter(([, places]) => isWanted(places));
@@ -213,9 +213,9 @@ function* matchGroups(
     (a, b) => compareKeys(keyOf(a), keyOf(b)),
   );
   return new LazyList(order.length, (at) => {
-    const places = entries[order[at] ?? 0]?.[1] ?? [];
-    const groups = places.map((place, side) => {
-      return place === undefined ? undefined : lists[side]?.at(place);
+    const indexes = entries[order[at] ?? 0]?.[1] ?? [];
+    const groups = indexes.map((index, side) => {
+      return index === undefined ? undefined : lists[side]?.at(index);
     });
     return { tags: groups.find((group) => group !== undefined)?.tags ?? [], groups };
   });
@@ -223,14 +223,14 @@ function* matchGroups(
 
 async function* batchesOf(
   rows: AsyncIterable<Row>,
-  { types, bounds }: { readonly types: readonly ColumnType[]; readonly bounds: TimeBounds },
+  { types, bounds }: { readonly types: readonly ColumnType[]; readonly bounds: ScanTimeBounds },
 ) {
   let kept: Row[] = [];
   for await (const row of rows) {
     kept.push(row);
     if (kept.length < ROWS_PER_BATCH) continue;
-    yield* rowBatches(kept, types, bounds);
+    yield* rowsToPointBatches(kept, types, bounds);
     kept = [];
   }
-  yield* rowBatches(kept, types, bounds);
+  yield* rowsToPointBatches(kept, types, bounds);
 }

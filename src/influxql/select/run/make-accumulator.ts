@@ -3,30 +3,35 @@ import type { Call } from "../../ast.ts";
 import { histogramBinColumn } from "../../functions/histogram.ts";
 import {
   compareValues,
-  distinctIndexes,
+  firstOccurrenceIndexes,
   median,
-  mode,
+  mostFrequentValue,
   percentileIndex,
   sequentialIndexes,
   standardDeviation,
 } from "../../functions/order-statistics.ts";
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
-import type { Accumulator, AggregateResult, CollectedPoints, CollectMode } from "./accumulators.ts";
+import type {
+  Accumulator,
+  AggregateResult,
+  BufferedPoints,
+  PointBufferingMode,
+} from "./accumulators.ts";
 import {
   SelectorAccumulator,
   BufferingAccumulator,
-  compareTimes,
+  comparePointTimes,
   CountAccumulator,
   SpreadAccumulator,
   SumAccumulator,
   makeTimeComparator,
 } from "./accumulators.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
-import type { PushedDownCall } from "../../point-shards.ts";
+import type { PushedDownAggregateCall } from "../../point-shards.ts";
 import { HistogramAccumulator } from "./histogram-accumulator.ts";
 import type { PausableWork } from "../plan/pacer.ts";
-import { DeviationAccumulator } from "./deviation-accumulator.ts";
+import { StddevAccumulator } from "./deviation-accumulator.ts";
 
 export interface AccumulatorOptions {
   readonly isInteger: boolean;
@@ -54,7 +59,7 @@ export interface AccumulatorOptions {
 export function partialResultKind(
   call: Call,
   keepsPoints: boolean,
-): PushedDownCall["sends"] | undefined {
+): PushedDownAggregateCall["sends"] | undefined {
   switch (call.name) {
     case "count":
       return call.args[0]?.kind === "call" ? "points" : "state";
@@ -94,7 +99,7 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
     case "count":
       return call.args[0]?.kind === "call"
         ? collect("values", function* ({ values }) {
-            return { value: (yield* distinctIndexes(values)).length };
+            return { value: (yield* firstOccurrenceIndexes(values)).length };
           })
         : new CountAccumulator();
     case "sum":
@@ -113,13 +118,15 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
         return { value: (yield* median(values)) ?? NaN };
       });
     case "stddev":
-      if (options.isShared === true) return new DeviationAccumulator();
+      if (options.isShared === true) return new StddevAccumulator();
       return collect("values", function* ({ values }) {
         return { value: yield* standardDeviation(values) };
       });
     case "mode":
       return collect("points", function* (all) {
-        return { value: (yield* mode(all.values, (a, b) => timeOrder(all, a, b) > 0)) ?? NaN };
+        return {
+          value: (yield* mostFrequentValue(all.values, (a, b) => timeOrder(all, a, b) > 0)) ?? NaN,
+        };
       });
     case "percentile": {
       const percent = numberOf(call, 1);
@@ -153,8 +160,8 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
 }
 
 function collect(
-  keeping: CollectMode,
-  finish: (collected: CollectedPoints) => PausableWork<AggregateResult | undefined>,
+  keeping: PointBufferingMode,
+  finish: (collected: BufferedPoints) => PausableWork<AggregateResult | undefined>,
 ): Accumulator {
   return new BufferingAccumulator(keeping, function* (collected) {
     const cell = yield* finish(collected);
@@ -172,13 +179,13 @@ function numberOf(call: Call, at: number): number {
 }
 
 function cellAt(
-  { values, points, rows }: CollectedPoints,
-  place: number,
+  { values, points, rows }: BufferedPoints,
+  index: number,
 ): AggregateResult | undefined {
-  const value = values[place];
-  const at = points[place];
+  const value = values[index];
+  const at = points[index];
   if (value === undefined || at === undefined) return undefined;
-  return { value, points: at, row: rows[place] ?? 0 };
+  return { value, points: at, row: rows[index] ?? 0 };
 }
 
 /**
@@ -186,48 +193,51 @@ function cellAt(
  * descending query). The results are always sorted by ascending time and then by value.
  */
 function* distinct(
-  all: CollectedPoints,
+  all: BufferedPoints,
   isAscending: boolean,
 ): PausableWork<readonly AggregateResult[]> {
   const last = all.values.length - 1;
-  const places = isAscending
-    ? yield* distinctIndexes(all.values)
-    : (yield* distinctIndexes(all.values.toReversed())).map((place) => last - place);
-  const inOrder = yield* inTimeOrder(all, places);
-  return Array.from(inOrder).flatMap((place) => cellAt(all, place) ?? []);
+  const indexes = isAscending
+    ? yield* firstOccurrenceIndexes(all.values)
+    : (yield* firstOccurrenceIndexes(all.values.toReversed())).map((index) => last - index);
+  const inOrder = yield* inTimeOrder(all, indexes);
+  return Array.from(inOrder).flatMap((index) => cellAt(all, index) ?? []);
 }
 
 /** Sorts point indexes by time and then by value. */
-function* inTimeOrder(all: CollectedPoints, places: readonly number[]): PausableWork<Uint32Array> {
+function* inTimeOrder(all: BufferedPoints, indexes: readonly number[]): PausableWork<Uint32Array> {
   const byTime = yield* makeTimeComparator(all);
-  return yield* stableSortIndexes(Uint32Array.from(places), (a, b) => {
+  return yield* stableSortIndexes(Uint32Array.from(indexes), (a, b) => {
     return byTime(a, b) || compareValues(all.values[a] ?? 0, all.values[b] ?? 0);
   });
 }
 
 /** Compares the points at indexes `a` and `b` by time. */
-function timeOrder({ points, rows }: CollectedPoints, a: number, b: number): number {
-  const ofA = points[a];
-  const ofB = points[b];
-  if (ofA === undefined || ofB === undefined) return 0;
-  return compareTimes({ points: ofA, row: rows[a] ?? 0 }, { points: ofB, row: rows[b] ?? 0 });
+function timeOrder({ points, rows }: BufferedPoints, a: number, b: number): number {
+  const pointsA = points[a];
+  const pointsB = points[b];
+  if (pointsA === undefined || pointsB === undefined) return 0;
+  return comparePointTimes(
+    { points: pointsA, row: rows[a] ?? 0 },
+    { points: pointsB, row: rows[b] ?? 0 },
+  );
 }
 
 /** Picks `size` random points by reservoir sampling, and sorts them by time and then by value. */
 function* sample(
-  all: CollectedPoints,
+  all: BufferedPoints,
   size: number,
   random: () => number,
 ): PausableWork<readonly AggregateResult[]> {
-  const places: number[] = [];
-  for (let place = 0; place < all.values.length; place++) {
-    if (place < size) places.push(place);
+  const indexes: number[] = [];
+  for (let index = 0; index < all.values.length; index++) {
+    if (index < size) indexes.push(index);
     else {
-      const at = Math.floor(random() * (place + 1));
-      if (at < size) places[at] = place;
+      const at = Math.floor(random() * (index + 1));
+      if (at < size) indexes[at] = index;
     }
   }
-  return Array.from(yield* inTimeOrder(all, places)).flatMap((place) => cellAt(all, place) ?? []);
+  return Array.from(yield* inTimeOrder(all, indexes)).flatMap((index) => cellAt(all, index) ?? []);
 }
 
 /**
@@ -243,30 +253,30 @@ function collectTop(call: Call, tagSlots: readonly number[] | undefined): Accumu
     const byTime = yield* makeTimeComparator(all);
     const compare = (a: number, b: number): number =>
       compareValues(values[a] as FieldValue, values[b] as FieldValue) * sign || byTime(a, b);
-    const places =
+    const indexes =
       tagSlots === undefined
         ? sequentialIndexes(values)
         : yield* bestPerTags(all, tagSlots, compare);
-    const best = (yield* stableSortIndexes(places, compare)).slice(0, count);
+    const best = (yield* stableSortIndexes(indexes, compare)).slice(0, count);
     return Array.from(yield* stableSortIndexes(best, byTime)).flatMap(
-      (place) => cellAt(all, place) ?? [],
+      (index) => cellAt(all, index) ?? [],
     );
   });
 }
 
 /** Returns the index of the best value for each combination of tags. */
 function* bestPerTags(
-  { values, points, rows }: CollectedPoints,
+  { values, points, rows }: BufferedPoints,
   tagSlots: readonly number[],
   compare: (a: number, b: number) => number,
 ): PausableWork<Uint32Array> {
   const best = new Map<string, number>();
-  for (let place = 0; place < values.length; place++) {
-    if (place % TAGGED_PER_STEP === 0) yield;
-    const row = rows[place] ?? 0;
-    const key = tagSlots.map((slot) => String(points[place]?.value(slot, row))).join("\0");
+  for (let index = 0; index < values.length; index++) {
+    if (index % TAGGED_PER_STEP === 0) yield;
+    const row = rows[index] ?? 0;
+    const key = tagSlots.map((slot) => String(points[index]?.value(slot, row))).join("\0");
     const before = best.get(key);
-    if (before === undefined || compare(place, before) < 0) best.set(key, place);
+    if (before === undefined || compare(index, before) < 0) best.set(key, index);
   }
   return Uint32Array.from(best.values());
 }

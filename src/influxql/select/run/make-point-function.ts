@@ -1,36 +1,42 @@
-/** Creates the PointFunction that implements a call such as derivative() or integral(). */
+/** Creates the PointStreamTransform that implements a call such as derivative() or integral(). */
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Call } from "../../ast.ts";
-import { makeHoltWinters } from "../../functions/holt-winters.ts";
-import { makeIntegral } from "../../functions/integral.ts";
-import type { PointFunction } from "../../functions/point-function.ts";
+import { makeHoltWintersTransform } from "../../functions/holt-winters.ts";
+import { makeIntegralTransform } from "../../functions/integral.ts";
+import type { PointStreamTransform } from "../../functions/point-function.ts";
 import type { IndicatorWarmUpMode } from "../../functions/technical-analysis.ts";
-import { isIndicator, makeIndicator } from "../../functions/technical-analysis.ts";
 import {
-  makeCumulativeSum,
-  makeDerivative,
-  makeDifference,
-  makeElapsed,
-  makeMovingAverage,
+  isTechnicalIndicator,
+  makeTechnicalIndicator,
+} from "../../functions/technical-analysis.ts";
+import {
+  makeCumulativeSumTransform,
+  makeDerivativeTransform,
+  makeDifferenceTransform,
+  makeElapsedTransform,
+  makeMovingAverageTransform,
 } from "../../functions/transformations.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { GroupByInterval } from "../compile/windows.ts";
-import { windowOf } from "../compile/windows.ts";
-import { TimeWeightedFunction } from "../../functions/time-weighted.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import { windowContaining } from "../compile/windows.ts";
+import { TimeWeightedTransform } from "../../functions/time-weighted.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 
-export interface PointFunctionOptions {
+export interface PointTransformOptions {
   readonly isAscending: boolean;
   readonly isInteger: boolean;
   readonly isUnsigned?: boolean;
   readonly interval: GroupByInterval | undefined;
   /** The start of the time range, if the query specifies one. */
   readonly from: bigint | undefined;
-  readonly bounds: TimeBounds;
+  readonly bounds: ScanTimeBounds;
   readonly bucketsMax: number;
 }
 
-export function makePointFunction(call: Call, options: PointFunctionOptions): PointFunction {
+export function makePointTransform(
+  call: Call,
+  options: PointTransformOptions,
+): PointStreamTransform {
   const { isAscending, isInteger, isUnsigned = false, interval } = options;
   const { name } = call;
   switch (name) {
@@ -38,38 +44,42 @@ export function makePointFunction(call: Call, options: PointFunctionOptions): Po
     case "non_negative_derivative": {
       const unitNs = durationOf(call) ?? lengthOf(interval);
       const isNonNegative = name !== "derivative";
-      return makeDerivative({ unitNs, isNonNegative, isAscending, isInteger, isUnsigned });
+      return makeDerivativeTransform({ unitNs, isNonNegative, isAscending, isInteger, isUnsigned });
     }
     case "difference":
     case "non_negative_difference":
-      return makeDifference({ isNonNegative: name !== "difference", isInteger, isUnsigned });
+      return makeDifferenceTransform({
+        isNonNegative: name !== "difference",
+        isInteger,
+        isUnsigned,
+      });
     case "cumulative_sum":
-      return makeCumulativeSum(isInteger, isUnsigned);
+      return makeCumulativeSumTransform(isInteger, isUnsigned);
     case "moving_average":
-      return makeMovingAverage({ size: integerOf(call, 1) ?? 2, isInteger, isUnsigned });
+      return makeMovingAverageTransform({ size: integerOf(call, 1) ?? 2, isInteger, isUnsigned });
     case "elapsed":
-      return makeElapsed(durationOf(call) ?? 1n);
+      return makeElapsedTransform(durationOf(call) ?? 1n);
     case "integral":
-      return makeIntegral({
+      return makeIntegralTransform({
         unitNs: durationOf(call) ?? SECOND_NS,
         isAscending,
-        windowOf: interval === undefined ? undefined : (time) => windowOf(interval, time),
+        windowOf: interval === undefined ? undefined : (time) => windowContaining(interval, time),
         // As in InfluxDB 1.x, the integral of a float field always has the timestamp 0.
         stamp: isInteger ? (options.from ?? 0n) : 0n,
       });
     case "time_weighted_integral":
     case "time_weighted_mean":
-      return new TimeWeightedFunction({
+      return new TimeWeightedTransform({
         ...options.bounds,
         isMean: name === "time_weighted_mean",
         unitNs: durationOf(call) ?? SECOND_NS,
-        windowOf: interval === undefined ? undefined : (time) => windowOf(interval, time),
+        windowOf: interval === undefined ? undefined : (time) => windowContaining(interval, time),
         stamp: options.from ?? 0n,
         windowsMax: options.bucketsMax,
       });
     case "holt_winters":
     case "holt_winters_with_fit":
-      return makeHoltWinters({
+      return makeHoltWintersTransform({
         count: integerOf(call, 1) ?? 1,
         season: integerOf(call, 2) ?? 0,
         intervalNs: lengthOf(interval),
@@ -77,8 +87,8 @@ export function makePointFunction(call: Call, options: PointFunctionOptions): Po
       });
     default:
   }
-  if (!isIndicator(name)) throw new QueryError(`undefined function ${name}()`);
-  return makeIndicator(name, {
+  if (!isTechnicalIndicator(name)) throw new QueryError(`undefined function ${name}()`);
+  return makeTechnicalIndicator(name, {
     period: integerOf(call, 1) ?? 1,
     hold: integerOf(call, 2) ?? -1,
     warmUp: warmUpOf(call),

@@ -4,23 +4,23 @@
  */
 import { must } from "../../../base/assert.ts";
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
-import type { EmitPoint } from "../../functions/point-function.ts";
-import { MemoryScope } from "../../memory-account.ts";
+import type { PointEmitter } from "../../functions/point-function.ts";
+import { ScopedMemoryAccount } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { PointStream } from "../plan/groups.ts";
 import type { RandomAccessList } from "../plan/list.ts";
 import { indexesInStorageOrder } from "../plan/list.ts";
-import type { Pacer } from "../plan/pacer.ts";
-import { PagedCursors } from "../plan/paged-cursors.ts";
-import { hasValueAt, valueAt } from "../plan/points.ts";
+import type { EventLoopPacer } from "../plan/pacer.ts";
+import { PagedStreamCursors } from "../plan/paged-cursors.ts";
+import { hasValueAt, columnValueAt } from "../plan/points.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
-import type { CursorOptions, StreamCursors } from "../plan/stream-cursors.ts";
-import { OpenStreamCursors } from "../plan/stream-cursors.ts";
-import { StreamHeap } from "../plan/stream-heap.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { StreamCursorOptions, StreamCursors } from "../plan/stream-cursors.ts";
+import { UnpagedStreamCursors } from "../plan/stream-cursors.ts";
+import { StreamMergeHeap } from "../plan/stream-heap.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 
 /** A list of points from several batches. Entry i is row `rows[i]` of batch `points[i]`. */
-export interface RowBlock {
+export interface PointRefBlock {
   readonly points: QueryPointBatch[];
   readonly rows: number[];
 }
@@ -35,8 +35,8 @@ const FEW_STREAMS = 10_000;
 const OPEN_BYTES = 10_000;
 const CLOSED_BYTES = 50;
 
-export interface MergeOptions extends CursorOptions {
-  readonly pacer: Pacer;
+export interface PointMergeOptions extends StreamCursorOptions {
+  readonly pacer: EventLoopPacer;
   /**
    * The indexes of the string columns that order points with equal times. Remaining ties follow the
    * heap's order. If undefined, the order of the streams decides.
@@ -49,33 +49,35 @@ export interface MergeOptions extends CursorOptions {
 /**
  * Reads the points of a group. Streams are merged by time, or concatenated if they are unordered.
  */
-export function readPoints(
+export function readPointBlocks(
   streams: RandomAccessList<PointStream>,
-  options: MergeOptions,
-): AsyncGenerator<RowBlock> {
-  return areUnordered(streams) ? readSequentially(streams, options) : mergePoints(streams, options);
+  options: PointMergeOptions,
+): AsyncGenerator<PointRefBlock> {
+  return areUnordered(streams)
+    ? readSequentially(streams, options)
+    : mergePointStreams(streams, options);
 }
 
 async function* readSequentially(
   streams: RandomAccessList<PointStream>,
-  options: MergeOptions,
-): AsyncGenerator<RowBlock> {
-  for (const stream of streams) yield* mergePoints([stream], options);
+  options: PointMergeOptions,
+): AsyncGenerator<PointRefBlock> {
+  for (const stream of streams) yield* mergePointStreams([stream], options);
 }
 
 /** Calls `take` with the time and value of each point that has a value in input column `slot`. */
-export async function readValues(
+export async function forEachColumnValue(
   streams: RandomAccessList<PointStream>,
-  { slot, bounds, pacer }: Pick<MergeOptions, "bounds" | "pacer"> & { readonly slot: number },
-  take: EmitPoint,
+  { slot, bounds, pacer }: Pick<PointMergeOptions, "bounds" | "pacer"> & { readonly slot: number },
+  take: PointEmitter,
 ): Promise<void> {
   const options = { bounds, pacer, rowsWanted: Infinity, tieSlots: [], driving: [slot] };
-  for await (const block of readPoints(streams, options)) {
+  for await (const block of readPointBlocks(streams, options)) {
     for (const [i, points] of block.points.entries()) {
       const row = block.rows[i] ?? 0;
       const column = points.column(slot);
       if (column !== undefined && hasValueAt(column, row))
-        take(points.time(row), valueAt(column, row));
+        take(points.time(row), columnValueAt(column, row));
     }
   }
 }
@@ -83,7 +85,7 @@ export async function readValues(
 /** Returns the first time of the first non-empty stream, or undefined if all streams are empty. */
 export async function firstTimeOfAnyStream(
   streams: RandomAccessList<PointStream>,
-  bounds: TimeBounds,
+  bounds: ScanTimeBounds,
 ): Promise<bigint | undefined> {
   for (const stream of streams) {
     for await (const points of stream.read({ ...bounds, takesFew: true })) {
@@ -98,16 +100,16 @@ function areUnordered(streams: RandomAccessList<PointStream>): boolean {
   return true;
 }
 
-export async function* mergePoints(
+export async function* mergePointStreams(
   streams: RandomAccessList<PointStream>,
-  options: MergeOptions,
-): AsyncGenerator<RowBlock> {
+  options: PointMergeOptions,
+): AsyncGenerator<PointRefBlock> {
   const { pacer, rowsWanted } = options;
-  const memory = new MemoryScope(pacer.context.memory);
+  const memory = new ScopedMemoryAccount(pacer.context.memory);
   try {
     const { heap, cursors } = await openStreams(streams, options, memory);
     let blockRows = Math.min(rowsWanted, BLOCK_ROWS);
-    let block: RowBlock = { points: [], rows: [] };
+    let block: PointRefBlock = { points: [], rows: [] };
     for (let next = heap.pop(); next !== undefined; next = heap.pop()) {
       const hour = heap.hours[next] ?? 0;
       block.points.push(cursors.pointsOf(next));
@@ -131,30 +133,30 @@ export async function* mergePoints(
 /** Opens every stream at its first point. */
 async function openStreams(
   streams: RandomAccessList<PointStream>,
-  options: MergeOptions,
+  options: PointMergeOptions,
   memory: MemoryAccount,
-): Promise<{ readonly heap: StreamHeap; readonly cursors: StreamCursors }> {
+): Promise<{ readonly heap: StreamMergeHeap; readonly cursors: StreamCursors }> {
   const { bounds, pacer, tieSlots } = options;
   const { fewSeries = FEW_STREAMS, pagedValues } = pacer.context;
   const { isAscending } = bounds;
   const isMany = streams.length > fewSeries;
   memory.hold(streams.length * (isMany ? CLOSED_BYTES : OPEN_BYTES));
   let rowTies: PointStream["rowTies"];
-  const heap = new StreamHeap(isAscending, (a, b) => {
+  const heap = new StreamMergeHeap(isAscending, (a, b) => {
     const ties = rowTies === "streams" ? undefined : (rowTies ?? tieSlots);
     return isLessAtOneTime(cursors, [a, b], { ties, isAscending });
   });
   const cursors: StreamCursors = isMany
-    ? new PagedCursors(heap, options, { streams, memory, pagedValues })
-    : new OpenStreamCursors(heap, options);
+    ? new PagedStreamCursors(heap, options, { streams, memory, pagedValues })
+    : new UnpagedStreamCursors(heap, options);
   const order = isMany ? await pacer.run(indexesInStorageOrder(streams)) : undefined;
   for (let i = 0; i < streams.length; i++) {
     if (pacer.isDue()) await pacer.pause();
-    const place = order?.[i] ?? i;
-    const stream = must(streams.at(place));
+    const streamIndex = order?.[i] ?? i;
+    const stream = must(streams.at(streamIndex));
     rowTies ??= stream.rowTies;
-    const hasPoints = cursors.open(place, stream);
-    if (typeof hasPoints === "boolean" ? hasPoints : await hasPoints) heap.add(place);
+    const hasPoints = cursors.open(streamIndex, stream);
+    if (typeof hasPoints === "boolean" ? hasPoints : await hasPoints) heap.add(streamIndex);
   }
   return { heap, cursors };
 }

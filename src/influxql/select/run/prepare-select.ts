@@ -5,26 +5,26 @@
 import { must } from "../../../base/assert.ts";
 import type { Expression, Join, Measurement, Merge, SelectStatement, Source } from "../../ast.ts";
 import { buildSelectAll } from "../../select-all.ts";
-import { anyExpression } from "../../walk.ts";
+import { someSubexpression } from "../../walk.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compileSelect } from "../compile/compile.ts";
 import { compileCachedRegex } from "../plan/evaluate.ts";
 import type { JoinInput } from "./join-source.ts";
-import { JoinSource, MergeSource } from "./join-source.ts";
+import { JoinRowSource, MergeRowSource } from "./join-source.ts";
 import { planSelect } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { RowSource } from "../plan/row-source.ts";
-import type { SelectRunSettings } from "./run-select.ts";
-import { SelectRun } from "./run-select.ts";
+import type { SelectExecutionSettings } from "./run-select.ts";
+import { SelectExecution } from "./run-select.ts";
 import { emitPlanWarnings } from "../plan/plan-warnings.ts";
-import { SubquerySource } from "./subquery-source.ts";
+import { SubqueryRowSource } from "./subquery-source.ts";
 
 /** Prepares a SELECT for execution. `dimensions` are the GROUP BY tags of the enclosing query. */
 export function prepareSelect(
   compiled: CompiledSelect,
-  settings: SelectRunSettings,
+  settings: SelectExecutionSettings,
   dimensions: readonly string[],
-): SelectRun {
+): SelectExecution {
   const { context } = settings;
   const makeRowSource = (source: Source, outer: readonly string[]): RowSource => {
     switch (source.kind) {
@@ -34,7 +34,7 @@ export function prepareSelect(
         return prepareMerge(source, compiled, { settings, outer });
       case "subquery": {
         const inner = must(compiled.subqueries.get(source.statement));
-        return new SubquerySource(prepareSelect(inner, settings, outer));
+        return new SubqueryRowSource(prepareSelect(inner, settings, outer));
       }
       case "measurement":
         throw new QueryError("a measurement is no source of rows");
@@ -42,13 +42,13 @@ export function prepareSelect(
   };
   const plan = planSelect(compiled, { context, outerDimensions: dimensions, makeRowSource });
   emitPlanWarnings(plan, context);
-  const run = new SelectRun(plan, settings);
+  const run = new SelectExecution(plan, settings);
   settings.onPrepared?.(run);
   return run;
 }
 
 interface Scope {
-  readonly settings: SelectRunSettings;
+  readonly settings: SelectExecutionSettings;
   /** The GROUP BY tags of the query that contains the join. */
   readonly outer: readonly string[];
 }
@@ -59,7 +59,7 @@ function prepareJoin(join: Join, compiled: CompiledSelect, { settings, outer }: 
     .flatMap((source) => namedSources(source, settings))
     .map((source) => makeSide(source, compiled, { settings, outer: dimensions }));
   const { type, toleranceNs } = join;
-  const made = new JoinSource(sides, {
+  const made = new JoinRowSource(sides, {
     type,
     toleranceNs,
     dimensions,
@@ -73,11 +73,11 @@ function prepareMerge(merge: Merge, compiled: CompiledSelect, scope: Scope): Row
   const sides = merge.sources
     .flatMap((source) => namedSources(source, scope.settings))
     .map((source) => makeSide(source, compiled, scope));
-  return new MergeSource(sides, scope.outer, scope.settings.context.memory);
+  return new MergeRowSource(sides, scope.outer, scope.settings.context.memory);
 }
 
 /** Expands a regex source into one source, and thus one side, per matching measurement. */
-function namedSources(source: Source, { context }: SelectRunSettings): Source[] {
+function namedSources(source: Source, { context }: SelectExecutionSettings): Source[] {
   if (source.kind !== "measurement" || source.regex === undefined) return [source];
   const database = source.database === "" ? context.database : source.database;
   const policy = source.policy === "" && source.database === "" ? context.policy : source.policy;
@@ -114,7 +114,7 @@ function titleOf(source: Source): string {
  */
 function checkNames(condition: Expression | undefined, { columns }: RowSource): void {
   if (condition === undefined) return;
-  anyExpression(condition, (part) => {
+  someSubexpression(condition, (part) => {
     if (part.kind !== "reference") return false;
     if (columns.fields.has(part.name) || columns.tags.has(part.name)) return false;
     throw new QueryError(`unknown column in the condition of a join: ${part.name}`);

@@ -15,7 +15,7 @@ const KINDS_MAX = 4;
 const PAGES_MAX = 3;
 
 /** A range of item numbers. `to` is exclusive. */
-export interface ItemRange {
+export interface ItemIndexRange {
   readonly from: number;
   readonly to: number;
 }
@@ -23,26 +23,26 @@ export interface ItemRange {
 export interface ReadAheadRequest<T> {
   readonly kind: string;
   /** The range of items in the same group as the requested item. */
-  readonly group: ItemRange;
+  readonly group: ItemIndexRange;
   readonly pageItems: number;
-  readonly load: (range: ItemRange) => Promise<readonly T[]>;
+  readonly load: (range: ItemIndexRange) => Promise<readonly T[]>;
 }
 
-interface Page<T> extends ItemRange {
+interface Page<T> extends ItemIndexRange {
   readonly items: Promise<readonly T[]>;
 }
 
 interface Reading<T> {
   /** The items that may be fetched. */
-  within: ItemRange;
+  within: ItemIndexRange;
   /** The cached pages, oldest first. */
   readonly pages: Page<T>[];
   /** The number of the most recently requested item. */
   last: number;
 }
 
-export class ReadAhead<T> {
-  readonly #all: ItemRange;
+export class ReadAheadPageCache<T> {
+  readonly #all: ItemIndexRange;
   /** The state for each kind of read (such as a time range), from least to most recently used. */
   readonly #readings = new Map<string, Reading<T>>();
 
@@ -91,6 +91,6 @@ function pageOf<T>(
   return page;
 }
 
-function has({ from, to }: ItemRange, at: number): boolean {
+function has({ from, to }: ItemIndexRange, at: number): boolean {
   return at >= from && at < to;
 }

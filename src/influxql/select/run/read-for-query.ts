@@ -11,45 +11,45 @@ import type {
   AccumulatorState,
   ScanRequest,
   SerializedPoints,
-  SeriesPage,
+  SeriesScanPage,
   MeasurementReadSpec,
-  PushedDownCall,
+  PushedDownAggregateCall,
 } from "../../point-shards.ts";
 import { SeriesStreamFactory } from "../plan/groups.ts";
-import type { PacingContext, Pacer } from "../plan/pacer.ts";
+import type { PacingContext, EventLoopPacer } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import { TimeBuckets } from "./buckets.ts";
 import { accumulatePoints } from "./fold-points.ts";
 import type { ColumnAccumulator } from "./fold-points.ts";
 import { makeAccumulator } from "./make-accumulator.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { serializePoints } from "./serialize-points.ts";
 
 export interface ShardReadContext {
   readonly view: SeriesView;
-  readonly pacer: Pacer<PacingContext>;
+  readonly pacer: EventLoopPacer<PacingContext>;
   readonly memory: MemoryAccount;
 }
 
 export async function scanSeries(
   { sources, series, bounds, pointsMax }: ScanRequest,
   { view, pacer }: ShardReadContext,
-): Promise<SeriesPage[]> {
+): Promise<SeriesScanPage[]> {
   const reader = new CountingReader(sources, view);
-  const pages: SeriesPage[] = [];
-  for (const asked of series) {
+  const pages: SeriesScanPage[] = [];
+  for (const requested of series) {
     const sent: SerializedPoints[] = [];
-    let room = pointsMax;
+    let remainingPoints = pointsMax;
     let left = 0;
     let next: bigint | undefined;
-    for (const points of reader.read(asked, bounds)) {
-      const count = Math.min(points.count, room);
+    for (const points of reader.read(requested, bounds)) {
+      const count = Math.min(points.count, remainingPoints);
       const first = bounds.isAscending ? 0 : points.count - count;
       left = points.count - count;
       const rows = left > 0 ? Uint32Array.from({ length: count }, (_, i) => first + i) : undefined;
       sent.push(serializePoints(points, rows));
-      room -= count;
-      if (room === 0 || bounds.takesFew === true) {
+      remainingPoints -= count;
+      if (remainingPoints === 0 || bounds.takesFew === true) {
         next = bounds.isAscending ? points.time(count - 1) + 1n : points.time(first) - 1n;
         break;
       }
@@ -87,7 +87,8 @@ export async function computePartialAggregates(
     const state: AccumulatorState = [];
     for (const { accumulator } of saving) for (const slot of slots) accumulator.save?.(slot, state);
     const starts = buckets.isDense ? undefined : slots.map((slot) => buckets.startOf(slot));
-    const chosen = choosing.length > 0 ? await chosenOf(choosing, { slots, origins }, pacer) : [];
+    const chosen =
+      choosing.length > 0 ? await collectSelectedPoints(choosing, { slots, origins }, pacer) : [];
     results.push({ starts, state, chosen, ...reader.takeCount() });
     buckets.reset();
     for (const { accumulator } of leaves) accumulator.reset();
@@ -96,7 +97,7 @@ export async function computePartialAggregates(
 }
 
 function leafOf(
-  shared: PushedDownCall,
+  shared: PushedDownAggregateCall,
   request: PartialAggregateRequest,
   memory: MemoryAccount,
 ): ColumnAccumulator {
@@ -128,10 +129,10 @@ interface Origin {
  * Collects the points that selectors such as top() chose on this shard. No others need to be sent,
  * because a point that is chosen overall is also chosen on its own shard.
  */
-async function chosenOf(
+async function collectSelectedPoints(
   leaves: readonly ColumnAccumulator[],
   { slots, origins }: { slots: readonly number[]; origins: WeakMap<QueryPointBatch, Origin> },
-  pacer: Pacer<PacingContext>,
+  pacer: EventLoopPacer<PacingContext>,
 ): Promise<PartialAggregate["chosen"]> {
   const chosen = new Map<QueryPointBatch, Origin>();
   for (const { accumulator } of leaves) {
@@ -165,7 +166,7 @@ class CountingReader {
     this.#streams = sources.map((source) => new SeriesStreamFactory(source, { view, countPoints }));
   }
 
-  read([source, id, tags]: RequestedSeries, bounds: TimeBounds): Iterable<QueryPointBatch> {
+  read([source, id, tags]: RequestedSeries, bounds: ScanTimeBounds): Iterable<QueryPointBatch> {
     return this.#streams[source]?.of(id, tags)?.read(bounds) ?? [];
   }
 

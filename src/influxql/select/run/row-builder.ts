@@ -5,54 +5,56 @@
  */
 import type { Call, Expression, Fill, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import type { Value } from "../../result.ts";
+import type { CellValue } from "../../result.ts";
 import { compileExpression } from "../plan/evaluate.ts";
 import type { CompiledExpression } from "../plan/evaluate.ts";
 import type { SelectPlan, InputColumn } from "../plan/plan.ts";
-import { callKey } from "../plan/plan.ts";
+import { functionCallKey } from "../plan/plan.ts";
 import { plainColumnFillValue } from "./call-series.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import { inferExpressionType } from "../compile/types.ts";
 
 /** The inputs of the current row. One object is reused for all rows of a group. */
-export interface RowState {
+export interface RowBuilderInputs {
   points: QueryPointBatch | undefined;
   row: number;
   /** The result of each call, in the order of the plan's calls. */
-  values: Value[];
+  values: CellValue[];
   /** The last value of each input column, for fill(previous). */
-  before: Value[];
+  before: CellValue[];
 }
 
-export function createRowState(): RowState {
+export function createRowBuilderInputs(): RowBuilderInputs {
   return { points: undefined, row: 0, values: [], before: [] };
 }
 
 export class RowBuilder {
-  readonly #columns: readonly CompiledExpression<RowState>[];
+  readonly #columns: readonly CompiledExpression<RowBuilderInputs>[];
 
   constructor(plan: SelectPlan, slots: readonly InputColumn[]) {
-    const places = new Map(plan.calls.map((call, place) => [callKey(call), place]));
-    const resolve = (leaf: Reference | Call): CompiledExpression<RowState> => {
+    const callIndexes = new Map(
+      plan.calls.map((call, callIndex) => [functionCallKey(call), callIndex]),
+    );
+    const resolve = (leaf: Reference | Call): CompiledExpression<RowBuilderInputs> => {
       const type = inferExpressionType(leaf, plan.typeOfReference);
       if (leaf.kind === "reference") {
         const slot = inputColumnIndex(slots, leaf.name, type);
         return { type, evaluate: plainColumn(slot, type, plan.compiled.statement.fill) };
       }
-      const place = places.get(callKey(leaf)) ?? -1;
-      return { type, evaluate: ({ values }) => values[place] ?? null };
+      const callIndex = callIndexes.get(functionCallKey(leaf)) ?? -1;
+      return { type, evaluate: ({ values }) => values[callIndex] ?? null };
     };
     this.#columns = plan.fields.map(({ expression }: { expression: Expression }) =>
       compileExpression(expression, resolve),
     );
   }
 
-  build(time: bigint, state: RowState): Value[] {
+  build(time: bigint, state: RowBuilderInputs): CellValue[] {
     const columns = this.#columns;
-    const row = new Array<Value>(columns.length + 1);
+    const row = new Array<CellValue>(columns.length + 1);
     row[0] = time;
     for (let at = 0; at < columns.length; at++) {
-      row[at + 1] = finite((columns[at] as CompiledExpression<RowState>).evaluate(state));
+      row[at + 1] = finite((columns[at] as CompiledExpression<RowBuilderInputs>).evaluate(state));
     }
     return row;
   }
@@ -62,7 +64,7 @@ function plainColumn(
   slot: number,
   type: ColumnType,
   fill: Fill | undefined,
-): (state: RowState) => Value {
+): (state: RowBuilderInputs) => CellValue {
   switch (fill?.mode) {
     case "number": {
       const constant = plainColumnFillValue(fill.value, type);
@@ -76,7 +78,7 @@ function plainColumn(
   }
 }
 
-function finite(value: Value): Value {
+function finite(value: CellValue): CellValue {
   return typeof value === "number" && !Number.isFinite(value) ? null : value;
 }
 

@@ -1,21 +1,21 @@
 /** Applies HAVING, ORDER BY a column, OFFSET and LIMIT to the rows of one series. */
 import type { Call, Reference } from "../../ast.ts";
-import { MemoryScope } from "../../memory-account.ts";
+import { ScopedMemoryAccount } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
-import type { Value } from "../../result.ts";
+import type { CellValue } from "../../result.ts";
 import type { CompiledExpression } from "../plan/evaluate.ts";
 import { compileExpression } from "../plan/evaluate.ts";
 import type { SelectPlan } from "../plan/plan.ts";
-import { callKey } from "../plan/plan.ts";
+import { functionCallKey } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 
-type Row = readonly Value[];
+type Row = readonly CellValue[];
 
 /** The estimated memory usage of a buffered row, and of each of its values. */
 const ROW_BYTES = 50;
 const CELL_BYTES = 20;
 
-export class RowFilter {
+export class HavingSortLimitStage {
   readonly #having: ((row: Row) => boolean) | undefined;
   readonly #sort: readonly SortColumn[];
   readonly #limit: number;
@@ -23,11 +23,11 @@ export class RowFilter {
   #given = 0;
   /** The rows that are buffered for sorting. */
   #kept: Row[] = [];
-  readonly #memory: MemoryScope;
+  readonly #memory: ScopedMemoryAccount;
   readonly #rowBytes: number;
 
   constructor(plan: SelectPlan, memory: MemoryAccount) {
-    this.#memory = new MemoryScope(memory);
+    this.#memory = new ScopedMemoryAccount(memory);
     this.#rowBytes = ROW_BYTES + plan.columns.length * CELL_BYTES;
     const { statement } = plan.compiled;
     this.#having = compileHaving(plan);
@@ -92,16 +92,20 @@ export function compileHaving(plan: SelectPlan): ((row: Row) => boolean) | undef
 /** Returns a resolver that maps the names and calls in HAVING to selected columns. */
 function columnOf(plan: SelectPlan): (leaf: Reference | Call) => CompiledExpression<Row> {
   return (leaf) => {
-    const place =
+    const columnIndex =
       leaf.kind === "reference"
         ? plan.columns.indexOf(leaf.name)
         : plan.fields.findIndex(
-            ({ expression }) => expression.kind === "call" && callKey(expression) === callKey(leaf),
+            ({ expression }) =>
+              expression.kind === "call" && functionCallKey(expression) === functionCallKey(leaf),
           ) + 1;
-    if (place < (leaf.kind === "call" ? 1 : 0)) {
+    if (columnIndex < (leaf.kind === "call" ? 1 : 0)) {
       throw new QueryError(`HAVING needs a selected column, ${leaf.name} is not one`);
     }
-    return { type: plan.types[place] ?? "unknown", evaluate: (row) => row[place] ?? null };
+    return {
+      type: plan.types[columnIndex] ?? "unknown",
+      evaluate: (row) => row[columnIndex] ?? null,
+    };
   };
 }
 
@@ -115,9 +119,10 @@ function sortColumns(plan: SelectPlan): SortColumn[] {
   return orderBy.flatMap(({ name, isAscending }) => {
     if (name.toLowerCase() === "time" && orderBy.length === 1) return [];
     if (plan.dimensions.includes(name)) return [];
-    const place = name.toLowerCase() === "time" ? 0 : plan.columns.indexOf(name);
-    if (place === -1) throw new QueryError(`ORDER BY needs a selected column, ${name} is not one`);
-    return [{ place, sign: isAscending ? 1 : -1 }];
+    const columnIndex = name.toLowerCase() === "time" ? 0 : plan.columns.indexOf(name);
+    if (columnIndex === -1)
+      throw new QueryError(`ORDER BY needs a selected column, ${name} is not one`);
+    return [{ place: columnIndex, sign: isAscending ? 1 : -1 }];
   });
 }
 

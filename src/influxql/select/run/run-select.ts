@@ -7,11 +7,11 @@ import type { Call, SelectStatement } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
-import type { SelectContext, Value } from "../../result.ts";
+import type { SelectContext, CellValue } from "../../result.ts";
 import type { AggregateSettings } from "./aggregate.ts";
 import { GroupAggregator } from "./aggregate.ts";
-import type { CallResultSeries } from "./call-series.ts";
-import { missingCallValue } from "./call-series.ts";
+import type { FunctionResultSeries } from "./call-series.ts";
+import { fillValueForMissingResult } from "./call-series.ts";
 import { checkArgumentTypes } from "../plan/check-types.ts";
 import {
   collectInputColumns,
@@ -19,47 +19,47 @@ import {
   tieBreakColumnIndexes,
 } from "../plan/collect-input-columns.ts";
 import type { ResultGroup } from "../plan/groups.ts";
-import { planGroups } from "../plan/groups.ts";
+import { planResultGroups } from "../plan/groups.ts";
 import { limitSeries } from "../plan/limit-series.ts";
 import type { RandomAccessList } from "../plan/list.ts";
 import { mapList, selectByIndexes, reversedList } from "../plan/list.ts";
-import { readPoints, firstTimeOfAnyStream } from "./merge-points.ts";
-import type { Pacer, PausableWork } from "../plan/pacer.ts";
+import { readPointBlocks, firstTimeOfAnyStream } from "./merge-points.ts";
+import type { EventLoopPacer, PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan, InputColumn } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
-import { RowBuilder, inputColumnIndex, createRowState } from "./row-builder.ts";
-import { RowFilter } from "./row-filter.ts";
+import { RowBuilder, inputColumnIndex, createRowBuilderInputs } from "./row-builder.ts";
+import { HavingSortLimitStage } from "./row-filter.ts";
 import { IncrementalAggregator } from "./incremental-aggregator.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
-import { windowOf } from "../compile/windows.ts";
+import { windowContaining } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
-import { ShardedGroups } from "./sharded-groups.ts";
+import { ShardedGroupReader } from "./sharded-groups.ts";
 
-export type Rows = readonly (readonly Value[])[];
+export type ResultRows = readonly (readonly CellValue[])[];
 
-export interface SelectRunSettings {
+export interface SelectExecutionSettings {
   /** Whether points with equal times are returned in series order instead of InfluxDB's order. */
   readonly keepsSeriesOrder?: boolean;
   readonly context: SelectContext;
-  readonly pacer: Pacer;
+  readonly pacer: EventLoopPacer;
   readonly countPoints: (count: number) => void;
   /** Called with the run of the query and of each subquery, innermost first. */
-  readonly onPrepared?: (run: SelectRun) => void;
+  readonly onPrepared?: (run: SelectExecution) => void;
 }
 
-export class SelectRun {
+export class SelectExecution {
   readonly plan: SelectPlan;
-  readonly #settings: SelectRunSettings;
+  readonly #settings: SelectExecutionSettings;
   readonly #slots: readonly InputColumn[];
-  readonly #bounds: TimeBounds;
+  readonly #bounds: ScanTimeBounds;
   #aggregation: GroupAggregator | undefined;
   #seamless: IncrementalAggregator | undefined;
   #builder: RowBuilder | undefined;
   #rawSlots: RawSlots | undefined;
-  #shardedGroups: ShardedGroups | undefined;
+  #shardedGroups: ShardedGroupReader | undefined;
 
-  constructor(plan: SelectPlan, settings: SelectRunSettings) {
+  constructor(plan: SelectPlan, settings: SelectExecutionSettings) {
     this.plan = plan;
     this.#settings = settings;
     this.#slots = collectInputColumns(plan);
@@ -74,7 +74,7 @@ export class SelectRun {
     const { shards } = context;
     const hasSeries = this.plan.inputs.some(({ kind }) => kind === "measurement");
     if (shards === undefined || !hasSeries) return groups;
-    this.#shardedGroups = yield* ShardedGroups.of(groups, { shards, countPoints, pacer });
+    this.#shardedGroups = yield* ShardedGroupReader.of(groups, { shards, countPoints, pacer });
     return this.#shardedGroups.groups;
   }
 
@@ -93,10 +93,10 @@ export class SelectRun {
         pacer,
       });
     } else if (!isRaw) this.#aggregation = new GroupAggregator(this.#aggregateSettings());
-    const groups = yield* planGroups(plan, {
+    const groups = yield* planResultGroups(plan, {
       context,
       slots: this.#slots,
-      isOrdered: isRaw || hasPlainColumns || !plan.calls.every((call) => isOrderless(call)),
+      isOrdered: isRaw || hasPlainColumns || !plan.calls.every((call) => isOrderIndependent(call)),
       countPoints,
     });
     const limited = yield* limitSeries(groups, statement, context.memory);
@@ -161,11 +161,11 @@ export class SelectRun {
    * Yields the rows of a group in batches, with the time as the first column. A SELECT that is
    * computed one time span at a time (window-dependencies.ts) yields only the rows within `wanted`.
    */
-  async *rows(group: ResultGroup, wanted?: TimeBounds): AsyncGenerator<Rows> {
+  async *rows(group: ResultGroup, wanted?: ScanTimeBounds): AsyncGenerator<ResultRows> {
     const { memory, seamless } = this.#settings.context;
     const bounds = seamless && wanted ? this.#within(wanted) : this.#bounds;
     if (bounds.from > bounds.to) return;
-    const filter = new RowFilter(this.plan, memory);
+    const filter = new HavingSortLimitStage(this.plan, memory);
     const { isRaw } = this.plan.compiled;
     const source = isRaw
       ? this.#rawRows(group, bounds)
@@ -193,14 +193,14 @@ export class SelectRun {
     return this.#seamless.affectedWindows(group, bounds);
   }
 
-  #within({ from, to }: Pick<TimeBounds, "from" | "to">): TimeBounds {
+  #within({ from, to }: Pick<ScanTimeBounds, "from" | "to">): ScanTimeBounds {
     const all = this.#bounds;
     return { ...all, from: from > all.from ? from : all.from, to: to < all.to ? to : all.to };
   }
 
-  async *#rawRows(group: ResultGroup, bounds: TimeBounds): AsyncGenerator<Rows> {
+  async *#rawRows(group: ResultGroup, bounds: ScanTimeBounds): AsyncGenerator<ResultRows> {
     const builder = (this.#builder ??= new RowBuilder(this.plan, this.#slots));
-    const state = createRowState();
+    const state = createRowBuilderInputs();
     const { driving, ties } = (this.#rawSlots ??= rawSlots(this.#slots, this.plan));
     const { keepsSeriesOrder, pacer } = this.#settings;
     const wanted = rowsWanted(this.plan.compiled.statement) ?? Infinity;
@@ -211,8 +211,8 @@ export class SelectRun {
       tieSlots: keepsSeriesOrder === true ? undefined : ties,
       driving,
     };
-    for await (const block of readPoints(group.streams, options)) {
-      const rows: Value[][] = [];
+    for await (const block of readPointBlocks(group.streams, options)) {
+      const rows: CellValue[][] = [];
       for (const points of block.points) {
         const row = block.rows[rows.length] ?? 0;
         state.points = points;
@@ -223,7 +223,10 @@ export class SelectRun {
     }
   }
 
-  async #compute(group: ResultGroup, all: TimeBounds): Promise<readonly CallResultSeries[]> {
+  async #compute(
+    group: ResultGroup,
+    all: ScanTimeBounds,
+  ): Promise<readonly FunctionResultSeries[]> {
     const { pacer } = this.#settings;
     if (this.#seamless !== undefined) {
       if (pacer.isDue()) await pacer.pause();
@@ -244,11 +247,12 @@ export class SelectRun {
    * Yields growing prefixes of the time range, since the first windows may already satisfy LIMIT.
    * Yields nothing if a later point could change an earlier row.
    */
-  async *#firstBounds(group: ResultGroup, wanted: number): AsyncGenerator<TimeBounds> {
+  async *#firstBounds(group: ResultGroup, wanted: number): AsyncGenerator<ScanTimeBounds> {
     const { plan } = this;
     const { interval, statement } = plan.compiled;
     if (interval === undefined || interval.months > 0) return;
-    if (statement.fill?.mode === "linear" || !plan.calls.every((call) => isOrderless(call))) return;
+    if (statement.fill?.mode === "linear" || !plan.calls.every((call) => isOrderIndependent(call)))
+      return;
     if (plan.calls.some((call) => call.args[0]?.kind === "call")) return;
     const all = this.#bounds;
     const first = all.isAscending
@@ -258,8 +262,8 @@ export class SelectRun {
     const length = interval.ns * BigInt(wanted);
     for (let times = 1n; times <= LONGEST_TRY; times *= TRY_GROWTH) {
       const end = all.isAscending
-        ? windowOf(interval, first + length * times).start - 1n
-        : windowOf(interval, first - length * times).end;
+        ? windowContaining(interval, first + length * times).start - 1n
+        : windowContaining(interval, first - length * times).end;
       if (all.isAscending ? end >= all.to : end <= all.from) return;
       yield all.isAscending ? { ...all, to: end } : { ...all, from: end };
     }
@@ -268,7 +272,7 @@ export class SelectRun {
   /**
    * Combines the results of the calls into rows, one for each time at which any call has a result.
    */
-  async *#joinCalls(series: readonly CallResultSeries[]): AsyncGenerator<Rows> {
+  async *#joinCalls(series: readonly FunctionResultSeries[]): AsyncGenerator<ResultRows> {
     const cells = series.reduce((sum, { times }) => sum + times.length, 0);
     const { memory } = this.#settings.context;
     memory.hold(cells * CELL_BYTES);
@@ -283,32 +287,32 @@ export class SelectRun {
     }
   }
 
-  *#joinedRows(series: readonly CallResultSeries[]): Generator<Rows> {
+  *#joinedRows(series: readonly FunctionResultSeries[]): Generator<ResultRows> {
     const { plan } = this;
     const builder = (this.#builder ??= new RowBuilder(plan, this.#slots));
-    const state = createRowState();
+    const state = createRowBuilderInputs();
     const { fill } = plan.compiled.statement;
     const missing = plan.calls.map((call) =>
-      missingCallValue(fill, inferExpressionType(call, plan.typeOfReference)),
+      fillValueForMissingResult(fill, inferExpressionType(call, plan.typeOfReference)),
     );
     // Apply fill(previous) here, unless `#seamless` computed the results and so has already filled
     // them.
     const keepsLast = fill?.mode === "previous" && this.#seamless === undefined;
-    const places = series.map(() => 0);
+    const positions = series.map(() => 0);
     const { isAscending } = this.#bounds;
-    let rows: Value[][] = [];
+    let rows: CellValue[][] = [];
     for (;;) {
-      const time = nextTime(series, places, isAscending);
+      const time = nextTime(series, positions, isAscending);
       if (time === undefined) break;
       state.points = undefined;
       for (let call = 0; call < series.length; call++) {
-        const { times, values, points, rows: ownRows } = series[call] as CallResultSeries;
-        const place = places[call] ?? 0;
-        if (times[place] === time) {
-          state.values[call] = values[place] ?? null;
-          if (points[place] !== undefined) state.points = points[place];
-          state.row = ownRows[place] ?? 0;
-          places[call] = place + 1;
+        const { times, values, points, rows: ownRows } = series[call] as FunctionResultSeries;
+        const position = positions[call] ?? 0;
+        if (times[position] === time) {
+          state.values[call] = values[position] ?? null;
+          if (points[position] !== undefined) state.points = points[position];
+          state.row = ownRows[position] ?? 0;
+          positions[call] = position + 1;
         } else if (!keepsLast) state.values[call] = missing[call] ?? null;
       }
       rows.push(builder.build(time, state));
@@ -342,13 +346,13 @@ function rowsWanted({ limit, offset, having, orderBy }: SelectStatement): number
 }
 
 function nextTime(
-  series: readonly CallResultSeries[],
-  places: readonly number[],
+  series: readonly FunctionResultSeries[],
+  positions: readonly number[],
   isAscending: boolean,
 ): bigint | undefined {
   let next: bigint | undefined;
   for (let call = 0; call < series.length; call++) {
-    const time = series[call]?.times[places[call] ?? 0];
+    const time = series[call]?.times[positions[call] ?? 0];
     if (time === undefined) continue;
     if (next === undefined || (isAscending ? time < next : time > next)) next = time;
   }
@@ -375,9 +379,9 @@ function rawSlots(slots: readonly InputColumn[], plan: SelectPlan): RawSlots {
 }
 
 /** Returns whether a call's result is independent of the order in which series are read. */
-function isOrderless(call: Call): boolean {
+function isOrderIndependent(call: Call): boolean {
   const first = call.args[0];
-  if (first?.kind === "call" && call.name !== "count") return isOrderless(first);
+  if (first?.kind === "call" && call.name !== "count") return isOrderIndependent(first);
   return functionTraitsOf(call).isOrderless === true;
 }
 
@@ -395,11 +399,11 @@ function* orderByTags(
       values.push(tags.find(([key]) => key === name)?.[1] ?? "");
       if (values.length % ROWS_PER_STEP === 0) yield;
     }
-    const places = yield* stableSortIndexes(
-      Uint32Array.from(values, (_value, place) => place),
+    const positions = yield* stableSortIndexes(
+      Uint32Array.from(values, (_value, position) => position),
       (a, b) => compareKeys(values[a] ?? "", values[b] ?? "") * sign,
     );
-    ordered = selectByIndexes(ordered, places);
+    ordered = selectByIndexes(ordered, positions);
   }
   return ordered;
 }

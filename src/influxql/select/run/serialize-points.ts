@@ -3,7 +3,7 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { SerializedPoints } from "../../point-shards.ts";
 import type { Tags } from "../../select-data.ts";
-import { bindingForCopiedPoints, QueryPointBatch, selectRows } from "../plan/points.ts";
+import { bindingForCopiedPoints, QueryPointBatch, pickColumnRows } from "../plan/points.ts";
 import type { InputColumnBinding } from "../plan/points.ts";
 
 /** Serializes all points of a batch, or only the given rows, which must be ascending. */
@@ -11,7 +11,7 @@ export function serializePoints(points: QueryPointBatch, rows?: Uint32Array): Se
   const { startHour, offsets, binding } = points;
   const columns = binding.slots.map((_, slot) => {
     const column = points.column(slot);
-    return column && rows ? selectRows(column, rows) : column;
+    return column && rows ? pickColumnRows(column, rows) : column;
   });
   const picked = rows && Float64Array.from(rows, (row) => offsets[row] ?? 0);
   return { startHour, offsets: picked ?? offsets, columns };

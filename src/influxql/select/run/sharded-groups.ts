@@ -7,23 +7,23 @@ import { upperBound } from "../../../models/series/points/bounds.ts";
 import type {
   RequestedSeries,
   PartialAggregate,
-  PointShards,
-  SeriesPage,
+  ShardPointReader,
+  SeriesScanPage,
   MeasurementReadSpec,
-  PushedDownCall,
+  PushedDownAggregateCall,
 } from "../../point-shards.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
-import { windowCount } from "../compile/windows.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
+import { countWindowsInRange } from "../compile/windows.ts";
 import type { ResultGroup, PointStream } from "../plan/groups.ts";
 import { LazyList } from "../plan/list.ts";
 import type { RandomAccessList } from "../plan/list.ts";
-import type { Pacer, PausableWork } from "../plan/pacer.ts";
-import { callKey } from "../plan/plan.ts";
+import type { EventLoopPacer, PausableWork } from "../plan/pacer.ts";
+import { functionCallKey } from "../plan/plan.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import { accumulatePoints } from "./fold-points.ts";
-import type { WindowScan } from "./fold-points.ts";
-import { ReadAhead } from "./read-ahead.ts";
-import type { ItemRange, ReadAheadRequest } from "./read-ahead.ts";
+import type { WindowAggregationScan } from "./fold-points.ts";
+import { ReadAheadPageCache } from "./read-ahead.ts";
+import type { ItemIndexRange, ReadAheadRequest } from "./read-ahead.ts";
 import { deserializePoints } from "./serialize-points.ts";
 
 /** The target number of values per request, and the maximum number of streams or groups in one. */
@@ -39,60 +39,63 @@ const GROWTH = 8;
 const GUESSED_WINDOWS = 1_000;
 const STREAMS_PER_STEP = 1024;
 
-export interface ShardedGroupsSettings {
-  readonly shards: PointShards;
-  readonly pacer: Pacer;
+export interface ShardedGroupReaderSettings {
+  readonly shards: ShardPointReader;
+  readonly pacer: EventLoopPacer;
   readonly countPoints: (count: number) => void;
 }
 
 /** A shard's partial result for a group, and the indexes of the streams that it covers. */
-interface ShardPart {
+interface ShardPartialResult {
   readonly result: PartialAggregate;
   readonly places: readonly number[];
 }
 
-export class ShardedGroups {
+export class ShardedGroupReader {
   readonly groups: RandomAccessList<ResultGroup>;
   readonly #planned: RandomAccessList<ResultGroup>;
   /** The number of each group's first stream, counted across all groups, followed by the total. */
   readonly #starts: Float64Array;
-  readonly #settings: ShardedGroupsSettings;
-  readonly #pages: ReadAhead<SeriesPage | undefined>;
-  readonly #parts: ReadAhead<readonly ShardPart[]>;
+  readonly #settings: ShardedGroupReaderSettings;
+  readonly #pages: ReadAheadPageCache<SeriesScanPage | undefined>;
+  readonly #parts: ReadAheadPageCache<readonly ShardPartialResult[]>;
   readonly #folds = new WeakMap<
-    WindowScan,
-    Omit<ReadAheadRequest<readonly ShardPart[]>, "group">
+    WindowAggregationScan,
+    Omit<ReadAheadRequest<readonly ShardPartialResult[]>, "group">
   >();
 
   private constructor(
     planned: RandomAccessList<ResultGroup>,
     starts: Float64Array,
-    settings: ShardedGroupsSettings,
+    settings: ShardedGroupReaderSettings,
   ) {
     this.#planned = planned;
     this.#starts = starts;
     this.#settings = settings;
-    this.#pages = new ReadAhead(starts.at(-1) ?? 0);
-    this.#parts = new ReadAhead(planned.length);
-    this.groups = new LazyList(planned.length, (place) => this.#groupAt(place));
+    this.#pages = new ReadAheadPageCache(starts.at(-1) ?? 0);
+    this.#parts = new ReadAheadPageCache(planned.length);
+    this.groups = new LazyList(planned.length, (index) => this.#groupAt(index));
   }
 
   static *of(
     groups: RandomAccessList<ResultGroup>,
-    settings: ShardedGroupsSettings,
-  ): PausableWork<ShardedGroups> {
+    settings: ShardedGroupReaderSettings,
+  ): PausableWork<ShardedGroupReader> {
     const starts = new Float64Array(groups.length + 1);
-    for (let place = 0; place < groups.length; place++) {
-      starts[place + 1] = (starts[place] ?? 0) + must(groups.at(place)).streams.length;
-      if (place % STREAMS_PER_STEP === 0) yield;
+    for (let index = 0; index < groups.length; index++) {
+      starts[index + 1] = (starts[index] ?? 0) + must(groups.at(index)).streams.length;
+      if (index % STREAMS_PER_STEP === 0) yield;
     }
-    return new ShardedGroups(groups, starts, settings);
+    return new ShardedGroupReader(groups, starts, settings);
   }
 
   /**
    * Works like accumulateStreams() on the shards. Returns undefined if a function needs all points.
    */
-  fold({ place = 0, streams }: ResultGroup, scan: WindowScan): Promise<void> | undefined {
+  fold(
+    { place = 0, streams }: ResultGroup,
+    scan: WindowAggregationScan,
+  ): Promise<void> | undefined {
     const calls = scan.leaves.flatMap(({ shared }) => shared ?? []);
     if (calls.length < scan.leaves.length) return undefined;
     const wanted = this.#folds.get(scan) ?? this.#foldOf(scan, calls);
@@ -101,21 +104,25 @@ export class ShardedGroups {
     return this.#parts.get(place, { ...wanted, group }).then(async (parts) => {
       const { pacer, countPoints } = this.#settings;
       for (const { result } of parts) countPoints(result.points);
-      await pacer.run(mergeParts(parts, streams, scan));
+      await pacer.run(mergePartialResults(parts, streams, scan));
       if (pacer.isDue()) await pacer.pause();
     });
   }
 
-  #foldOf({ buckets: { options } }: WindowScan, calls: readonly PushedDownCall[]) {
+  #foldOf(
+    { buckets: { options } }: WindowAggregationScan,
+    calls: readonly PushedDownAggregateCall[],
+  ) {
     const { interval, bounds, hasStart } = options;
-    const windows = interval && hasStart ? windowCount(interval, bounds.from, bounds.to) : 1;
+    const windows =
+      interval && hasStart ? countWindowsInRange(interval, bounds.from, bounds.to) : 1;
     const values = 2 * calls.length * (interval && !hasStart ? GUESSED_WINDOWS : windows);
     const { shards, pacer } = this.#settings;
     const { heldMax } = pacer.context.limits;
-    const load = async (range: ItemRange): Promise<ShardPart[][]> => {
-      const parts = Array.from({ length: range.to - range.from }, (): ShardPart[] => []);
-      const asked = await pacer.run(this.#groupsByShard(range));
-      const answers = [...asked].map(async ([shard, { sources, groups }]) => {
+    const load = async (range: ItemIndexRange): Promise<ShardPartialResult[][]> => {
+      const parts = Array.from({ length: range.to - range.from }, (): ShardPartialResult[] => []);
+      const requested = await pacer.run(this.#groupsByShard(range));
+      const answers = [...requested].map(async ([shard, { sources, groups }]) => {
         const own = [...groups.values()].map(({ series }) => series);
         const request = { sources: sources.all, groups: own, buckets: options, calls, heldMax };
         return [shard, groups, await shards.fold(shard, request)] as const;
@@ -129,33 +136,36 @@ export class ShardedGroups {
       return parts;
     };
     return {
-      kind: `${kindOf(bounds)} ${calls.map(({ call }) => callKey(call))}`,
+      kind: `${kindOf(bounds)} ${calls.map(({ call }) => functionCallKey(call))}`,
       pageItems: Math.max(1, Math.min(PAGE_ITEMS, Math.floor(PAGE_VALUES / values))),
       load,
     };
   }
 
-  *#groupsByShard({ from, to }: ItemRange): PausableWork<Map<number, RequestedGroups>> {
+  *#groupsByShard({ from, to }: ItemIndexRange): PausableWork<Map<number, RequestedGroups>> {
     const byShard = new Map<number, RequestedGroups>();
     for (let group = from; group < to; group++) {
-      let place = 0;
+      let index = 0;
       for (const stream of must(this.#planned.at(group)).streams) {
         const shard = this.#settings.shards.shardOf(must(stream.series).id);
-        const asked = byShard.get(shard) ?? { sources: new Sources(), groups: new Map() };
-        const own = asked.groups.get(group) ?? { series: [], places: [] };
-        byShard.set(shard, asked);
-        asked.groups.set(group, own);
-        own.series.push(asked.sources.toRequestedSeries(stream));
-        own.places.push(place);
-        if (++place % STREAMS_PER_STEP === 0) yield;
+        const requested = byShard.get(shard) ?? {
+          sources: new RequestSourceTable(),
+          groups: new Map(),
+        };
+        const own = requested.groups.get(group) ?? { series: [], places: [] };
+        byShard.set(shard, requested);
+        requested.groups.set(group, own);
+        own.series.push(requested.sources.toRequestedSeries(stream));
+        own.places.push(index);
+        if (++index % STREAMS_PER_STEP === 0) yield;
       }
     }
     return byShard;
   }
 
-  #groupAt(place: number): ResultGroup {
-    const { name, tags, streams: planned } = must(this.#planned.at(place));
-    const group = { from: this.#starts[place] ?? 0, to: this.#starts[place + 1] ?? 0 };
+  #groupAt(index: number): ResultGroup {
+    const { name, tags, streams: planned } = must(this.#planned.at(index));
+    const group = { from: this.#starts[index] ?? 0, to: this.#starts[index + 1] ?? 0 };
     const streams = new LazyList(planned.length, (at): PointStream => {
       const stream = must(planned.at(at));
       const { series, isUnordered, rowTies } = stream;
@@ -163,13 +173,13 @@ export class ShardedGroups {
       const read: PointStream["read"] = (bounds) => this.#read(stream, bounds, { at, group });
       return { tags: stream.tags, isUnordered, rowTies, series, read };
     });
-    return { name, tags, streams, place };
+    return { name, tags, streams, place: index };
   }
 
   async *#read(
     stream: PointStream,
-    bounds: TimeBounds,
-    { at, group }: { readonly at: number; readonly group: ItemRange },
+    bounds: ScanTimeBounds,
+    { at, group }: { readonly at: number; readonly group: ItemIndexRange },
   ): AsyncGenerator<QueryPointBatch> {
     const { binding } = must(stream.series);
     const allPoints = PAGE_VALUES / (binding.slots.length + 1);
@@ -178,7 +188,7 @@ export class ShardedGroups {
     let pointsMax = bounds.takesFew === true ? FEW_POINTS : BLOCK_POINTS;
     const first = { bounds: { ...bounds, isAgain: false }, pointsMax };
     const pageItems = Math.min(PAGE_ITEMS, Math.ceil(allPoints / pointsMax));
-    const load = (range: ItemRange) => this.#scan(this.#streamsIn(range), first);
+    const load = (range: ItemIndexRange) => this.#scan(this.#streamsIn(range), first);
     let page =
       bounds.isAgain === true
         ? (await this.#scan([stream], { bounds, pointsMax }))[0]
@@ -194,11 +204,11 @@ export class ShardedGroups {
     }
   }
 
-  #streamsIn({ from, to }: ItemRange): PointStream[] {
+  #streamsIn({ from, to }: ItemIndexRange): PointStream[] {
     const streams: PointStream[] = [];
-    for (let place = upperBound(this.#starts, from) - 1; from + streams.length < to; place++) {
-      const own = must(this.#planned.at(place)).streams;
-      const start = this.#starts[place] ?? 0;
+    for (let index = upperBound(this.#starts, from) - 1; from + streams.length < to; index++) {
+      const own = must(this.#planned.at(index)).streams;
+      const start = this.#starts[index] ?? 0;
       const end = Math.min(own.length, to - start);
       for (let at = Math.max(0, from - start); at < end; at++) streams.push(must(own.at(at)));
     }
@@ -208,18 +218,18 @@ export class ShardedGroups {
   /** Fetches one page per stream from the shards. Streams of subquery rows get undefined. */
   async #scan(
     streams: readonly PointStream[],
-    wanted: { readonly bounds: TimeBounds; readonly pointsMax: number },
-  ): Promise<(SeriesPage | undefined)[]> {
+    wanted: { readonly bounds: ScanTimeBounds; readonly pointsMax: number },
+  ): Promise<(SeriesScanPage | undefined)[]> {
     const { shards } = this.#settings;
     const owners = streams.map(({ series }) => series && shards.shardOf(series.id));
-    const pages: (SeriesPage | undefined)[] = [];
+    const pages: (SeriesScanPage | undefined)[] = [];
     const asking = [...new Set(owners)].map(async (shard) => {
       if (shard === undefined) return;
-      const places = owners.flatMap((owner, place) => (owner === shard ? [place] : []));
-      const sources = new Sources();
-      const series = places.map((place) => sources.toRequestedSeries(must(streams[place])));
+      const indexes = owners.flatMap((owner, index) => (owner === shard ? [index] : []));
+      const sources = new RequestSourceTable();
+      const series = indexes.map((index) => sources.toRequestedSeries(must(streams[index])));
       const answer = await shards.scan(shard, { ...wanted, sources: sources.all, series });
-      for (const [at, place] of places.entries()) pages[place] = answer[at];
+      for (const [at, place] of indexes.entries()) pages[place] = answer[at];
     });
     await Promise.all(asking);
     return pages;
@@ -228,30 +238,30 @@ export class ShardedGroups {
 
 /** The series requested from one shard, keyed by group index. */
 interface RequestedGroups {
-  readonly sources: Sources;
+  readonly sources: RequestSourceTable;
   readonly groups: Map<number, { readonly series: RequestedSeries[]; readonly places: number[] }>;
 }
 
 /** Collects and numbers the distinct sources of one request. */
-class Sources {
-  readonly #places = new Map<MeasurementReadSpec, number>();
+class RequestSourceTable {
+  readonly #indexes = new Map<MeasurementReadSpec, number>();
 
   get all(): MeasurementReadSpec[] {
-    return [...this.#places.keys()];
+    return [...this.#indexes.keys()];
   }
 
   toRequestedSeries({ series, tags }: PointStream): RequestedSeries {
     const { source, id, filter, binding } = must(series);
-    const place = this.#places.get(source) ?? this.#places.size;
-    this.#places.set(source, place);
-    return filter === "all" && binding.tagSlots.size === 0 ? [place, id] : [place, id, tags];
+    const index = this.#indexes.get(source) ?? this.#indexes.size;
+    this.#indexes.set(source, index);
+    return filter === "all" && binding.tagSlots.size === 0 ? [index, id] : [index, id, tags];
   }
 }
 
-function* mergeParts(
-  parts: readonly ShardPart[],
+function* mergePartialResults(
+  parts: readonly ShardPartialResult[],
   streams: RandomAccessList<PointStream>,
-  { buckets, leaves }: WindowScan,
+  { buckets, leaves }: WindowAggregationScan,
 ): PausableWork<void> {
   for (const { result } of parts) {
     const slots = result.starts?.map((start) => buckets.slotOf(start)) ?? buckets.order();
@@ -274,6 +284,6 @@ function* mergeParts(
   }
 }
 
-function kindOf({ from, to, isAscending, takesFew = false }: TimeBounds): string {
+function kindOf({ from, to, isAscending, takesFew = false }: ScanTimeBounds): string {
   return `${from} ${to} ${isAscending} ${takesFew}`;
 }

@@ -7,26 +7,26 @@ import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { HOUR_NS_BIG, windowStartOf } from "../../../models/series/catalog/series-time.ts";
 import { functionTraitsOf } from "../../functions/function-traits.ts";
-import type { Value } from "../../result.ts";
+import type { CellValue } from "../../result.ts";
 import type { SourceColumns } from "../plan/expand.ts";
 import { higherPrecedenceType } from "../compile/types.ts";
 import { selectedColumnName } from "../compile/column-names.ts";
-import type { RowGroup, RowSource } from "../plan/row-source.ts";
+import type { RowSourceSeries, RowSource } from "../plan/row-source.ts";
 import { selectedInputColumns, tieBreakColumnIndexes } from "../plan/collect-input-columns.ts";
 import type { RandomAccessList } from "../plan/list.ts";
 import { mapList } from "../plan/list.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
-import type { SelectRun } from "./run-select.ts";
-import type { TimeBounds } from "../compile/time-bounds.ts";
+import type { SelectExecution } from "./run-select.ts";
+import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import type { ColumnType } from "../../column-type.ts";
 
-export class SubquerySource implements RowSource {
+export class SubqueryRowSource implements RowSource {
   readonly columns: SourceColumns;
   readonly columnNames: readonly string[];
-  readonly #run: SelectRun;
+  readonly #run: SelectExecution;
 
-  constructor(run: SelectRun) {
+  constructor(run: SelectExecution) {
     const { plan } = run;
     const fields = new Map<string, ColumnType>();
     for (const [i, field] of plan.fields.entries()) {
@@ -40,20 +40,21 @@ export class SubquerySource implements RowSource {
     this.#run = run;
   }
 
-  *planGroups(): PausableWork<RandomAccessList<RowGroup>> {
+  *planGroups(): PausableWork<RandomAccessList<RowSourceSeries>> {
     const run = this.#run;
     const { compiled, calls, types } = run.plan;
     const tieColumns = compiled.isRaw ? tieColumnsOf(run.plan) : undefined;
-    const isOfSelectors =
+    const hasOnlySelectors =
       calls.length > 0 && calls.every((call) => functionTraitsOf(call).kind === "selector");
-    const isUnordered = isOfSelectors && compiled.interval === undefined;
+    const isUnordered = hasOnlySelectors && compiled.interval === undefined;
     return mapList(yield* run.planGroups(), (group) => ({
       name: group.name,
       tags: group.tags,
       isUnordered,
       tieColumns,
       async *batches(bounds) {
-        for await (const rows of run.rows(group, bounds)) yield* rowBatches(rows, types, bounds);
+        for await (const rows of run.rows(group, bounds))
+          yield* rowsToPointBatches(rows, types, bounds);
       },
     }));
   }
@@ -75,10 +76,10 @@ function tieColumnsOf(plan: SelectPlan): string[] {
 const WINDOW_HOURS = 168;
 
 /** Converts rows in result order to one batch per window. Times ascend within each batch. */
-export function* rowBatches(
-  rows: readonly (readonly Value[])[],
+export function* rowsToPointBatches(
+  rows: readonly (readonly CellValue[])[],
   types: readonly ColumnType[],
-  bounds: TimeBounds,
+  bounds: ScanTimeBounds,
 ): Iterable<PointBatch> {
   let from = 0;
   while (from < rows.length) {
@@ -95,12 +96,12 @@ export function* rowBatches(
   }
 }
 
-function timeOf(row: readonly Value[] | undefined): bigint {
+function timeOf(row: readonly CellValue[] | undefined): bigint {
   const time = row?.[0];
   return typeof time === "bigint" ? time : 0n;
 }
 
-function windowOfRow(row: readonly Value[] | undefined): number {
+function windowOfRow(row: readonly CellValue[] | undefined): number {
   return windowStartOf(timeOf(row), WINDOW_HOURS);
 }
 
@@ -109,12 +110,12 @@ class RowBatch implements PointBatch {
   readonly count: number;
   readonly firstOffset: number;
   readonly lastOffset: number;
-  readonly #rows: readonly (readonly Value[])[];
+  readonly #rows: readonly (readonly CellValue[])[];
   readonly #types: readonly ColumnType[];
   readonly #offsets: Float64Array;
 
   constructor(
-    rows: readonly (readonly Value[])[],
+    rows: readonly (readonly CellValue[])[],
     types: readonly ColumnType[],
     startHour: number,
   ) {
@@ -142,7 +143,7 @@ class RowBatch implements PointBatch {
   }
 }
 
-function columnOf(values: readonly Value[], type: ColumnType): Column | undefined {
+function columnOf(values: readonly CellValue[], type: ColumnType): Column | undefined {
   const present = Uint8Array.from(values, (value) => (value === null ? 0 : 1));
   switch (type) {
     case "float":

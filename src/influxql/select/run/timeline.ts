@@ -7,14 +7,14 @@
  * Spans consist of whole windows.
  */
 import type { FieldValue } from "../../functions/point-function.ts";
-import { maxWindowLengthNs, windowOf } from "../compile/windows.ts";
+import { maxWindowLengthNs, windowContaining } from "../compile/windows.ts";
 import type { GroupByInterval, TimeWindow } from "../compile/windows.ts";
-import type { Pacer } from "../plan/pacer.ts";
+import type { EventLoopPacer } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 
 /** The factor by which the range grows in each round of the search for a neighboring value. */
 const GROWTH = 4n;
-/** The maximum numbers of windows and of values that cacheAroundTimeSpan() caches. */
+/** The maximum numbers of windows and of values that withAdjacentValuesCache() caches. */
 const AROUND_WINDOWS_MAX = 4n;
 const AROUND_VALUES_MAX = 10_000;
 
@@ -26,7 +26,7 @@ export interface TimedValue {
   readonly row?: number | undefined;
 }
 
-export interface Timeline {
+export interface TimedValueSource {
   /** Calls `take` with each value of a time span in time order. */
   read(span: TimeWindow, take: (value: TimedValue) => void): Promise<void>;
   /** A cheap check that returns false only if the time span certainly has no values. */
@@ -35,16 +35,16 @@ export interface Timeline {
   reach(span: TimeWindow): Promise<TimeWindow>;
 }
 
-export interface TimelineScope {
+export interface TimelineReadContext {
   readonly interval: GroupByInterval;
   /** The maximum gap. Values that are further apart do not affect each other. */
   readonly gapNs: bigint;
   /** The windows that the query may read. */
   readonly range: TimeWindow;
-  readonly pacer: Pacer;
+  readonly pacer: EventLoopPacer;
 }
 
-export interface NeighborSearch {
+export interface AdjacentValuesRequest {
   /** The window boundary from which to search. */
   readonly edge: bigint;
   /** The number of distinct times to find. All values with the same time are returned together. */
@@ -55,10 +55,10 @@ export interface NeighborSearch {
  * Returns the last values before `edge`, oldest first. The search stops at a gap longer than
  * `gapNs`.
  */
-export async function valuesBefore(
-  line: Timeline,
-  { edge, count }: NeighborSearch,
-  scope: TimelineScope,
+export async function readValuesBefore(
+  line: TimedValueSource,
+  { edge, count }: AdjacentValuesRequest,
+  scope: TimelineReadContext,
 ): Promise<TimedValue[]> {
   let found: TimedValue[][] = [];
   let end = edge;
@@ -79,10 +79,10 @@ export async function valuesBefore(
 }
 
 /** Returns the first values at or after `edge`. The search stops at a gap longer than `gapNs`. */
-export async function valuesAfter(
-  line: Timeline,
-  { edge, count }: NeighborSearch,
-  scope: TimelineScope,
+export async function readValuesFrom(
+  line: TimedValueSource,
+  { edge, count }: AdjacentValuesRequest,
+  scope: TimelineReadContext,
 ): Promise<TimedValue[]> {
   const found: TimedValue[][] = [];
   let start = edge;
@@ -105,11 +105,11 @@ export async function valuesAfter(
  * Wraps a timeline so that a short time span and its adjacent windows are fetched in one read. With
  * many small series, the number of reads dominates the cost.
  */
-export function cacheAroundTimeSpan(
-  line: Timeline,
+export function withAdjacentValuesCache(
+  line: TimedValueSource,
   span: TimeWindow,
-  scope: TimelineScope,
-): Timeline {
+  scope: TimelineReadContext,
+): TimedValueSource {
   if (span.end - span.start > AROUND_WINDOWS_MAX * maxWindowLengthNs(scope.interval)) return line;
   const around = {
     start: clampedWindowStart(span.start - 1n, scope),
@@ -140,13 +140,13 @@ export function cacheAroundTimeSpan(
 }
 
 /** Returns the start of the window that contains `time`, but no earlier than the query's range. */
-export function clampedWindowStart(time: bigint, { interval, range }: TimelineScope): bigint {
-  return time <= range.start ? range.start : windowOf(interval, time).start;
+export function clampedWindowStart(time: bigint, { interval, range }: TimelineReadContext): bigint {
+  return time <= range.start ? range.start : windowContaining(interval, time).start;
 }
 
 /** Returns the end of the window that contains `time`, but no later than the query's range. */
-export function clampedWindowEnd(time: bigint, { interval, range }: TimelineScope): bigint {
-  return time >= range.end ? range.end : windowOf(interval, time).end;
+export function clampedWindowEnd(time: bigint, { interval, range }: TimelineReadContext): bigint {
+  return time >= range.end ? range.end : windowContaining(interval, time).end;
 }
 
 export function enclosingWindow(a: TimeWindow, b: TimeWindow): TimeWindow {
@@ -154,7 +154,7 @@ export function enclosingWindow(a: TimeWindow, b: TimeWindow): TimeWindow {
 }
 
 /** Returns the initial search length, which suffices if every window has a value. */
-function firstLength(count: number, { interval }: TimelineScope): bigint {
+function firstLength(count: number, { interval }: TimelineReadContext): bigint {
   return BigInt(count) * maxWindowLengthNs(interval);
 }
 

@@ -1,27 +1,33 @@
 /** Builds the timeline (timeline.ts) of a point function such as difference() or integral(). */
 import type { FunctionLookback } from "../../functions/function-lookback.ts";
-import type { EmitPoint, PointFunction } from "../../functions/point-function.ts";
-import { restartPeriodOf } from "../../window-dependencies.ts";
-import { windowOf } from "../compile/windows.ts";
+import type { PointEmitter, PointStreamTransform } from "../../functions/point-function.ts";
+import { cumulativeResetPeriod } from "../../window-dependencies.ts";
+import { windowContaining } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
 import { runWithoutPausing } from "../plan/pacer.ts";
-import { clampedWindowEnd, clampedWindowStart, valuesAfter, valuesBefore } from "./timeline.ts";
-import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
+import {
+  clampedWindowEnd,
+  clampedWindowStart,
+  readValuesFrom,
+  readValuesBefore,
+} from "./timeline.ts";
+import type { TimedValue, TimedValueSource, TimelineReadContext } from "./timeline.ts";
 
-export interface TimelineFunction extends FunctionLookback {
-  readonly make: () => PointFunction;
+export interface TimelineTransformSpec extends FunctionLookback {
+  readonly make: () => PointStreamTransform;
 }
 
 export function transformTimeline(
-  input: Timeline,
-  { make, before: count, looksAhead, isEndless, spansGaps }: TimelineFunction,
-  scope: TimelineScope,
-): Timeline {
-  const compute = async (span: TimeWindow, emit: EmitPoint): Promise<void> => {
+  input: TimedValueSource,
+  { make, before: count, looksAhead, isEndless, spansGaps }: TimelineTransformSpec,
+  scope: TimelineReadContext,
+): TimedValueSource {
+  const compute = async (span: TimeWindow, emit: PointEmitter): Promise<void> => {
     const { push, end } = restartAfterGaps(make, emit, scope.gapNs);
-    (await valuesBefore(input, { edge: span.start, count }, scope)).forEach(push);
+    (await readValuesBefore(input, { edge: span.start, count }, scope)).forEach(push);
     await input.read(span, push);
-    if (looksAhead) (await valuesAfter(input, { edge: span.end, count: 1 }, scope)).forEach(push);
+    if (looksAhead)
+      (await readValuesFrom(input, { edge: span.end, count: 1 }, scope)).forEach(push);
     end();
   };
   return {
@@ -39,9 +45,11 @@ export function transformTimeline(
     mayHave: async (span) => spansGaps === true || input.mayHave(span),
     reach: async (span) => {
       const { start, end } = await input.reach(span);
-      const last = (await valuesAfter(input, { edge: end, count }, scope)).at(-1);
+      const last = (await readValuesFrom(input, { edge: end, count }, scope)).at(-1);
       const to = last === undefined ? end : clampedWindowEnd(last.time, scope);
-      const [first] = looksAhead ? await valuesBefore(input, { edge: start, count }, scope) : [];
+      const [first] = looksAhead
+        ? await readValuesBefore(input, { edge: start, count }, scope)
+        : [];
       return {
         start: first === undefined ? start : clampedWindowStart(first.time, scope),
         end: isEndless ? periodAt(clampedWindowStart(to - 1n, scope), scope).end : to,
@@ -52,18 +60,18 @@ export function transformTimeline(
 
 /**
  * Returns the time span around `time` within which a function such as cumulative_sum() does not
- * restart: all windows that start in the same period (see restartPeriodOf()).
+ * restart: all windows that start in the same period (see cumulativeResetPeriod()).
  */
-function periodAt(time: bigint, scope: TimelineScope): TimeWindow {
-  const { start, end } = windowOf(restartPeriodOf(scope.interval), time);
+function periodAt(time: bigint, scope: TimelineReadContext): TimeWindow {
+  const { start, end } = windowContaining(cumulativeResetPeriod(scope.interval), time);
   const first =
     start <= scope.range.start ? scope.range.start : clampedWindowEnd(start - 1n, scope);
   return { start: first, end: clampedWindowEnd(end - 1n, scope) };
 }
 
 function restartAfterGaps(
-  make: () => PointFunction,
-  emit: EmitPoint,
+  make: () => PointStreamTransform,
+  emit: PointEmitter,
   gapNs: bigint,
 ): { readonly push: (value: TimedValue) => void; readonly end: () => void } {
   let made = make();

@@ -5,11 +5,12 @@
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations as events } from "../../../engine/operations/event-operations.ts";
 import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
-import { fieldOf } from "../../../engine/operations/operation.ts";
-import type { Operation } from "../../../engine/operations/operation.ts";
+import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
+import type { OperationDefinition } from "../../../engine/operations/operation.ts";
 import { operationsByName } from "../../../engine/operations/table.ts";
 
-export type RpcOperation = Pick<Operation, "writes" | "isUnlimited" | "audit"> & Partial<Operation>;
+export type RpcOperation = Pick<OperationDefinition, "writes" | "isUnlimited" | "audit"> &
+  Partial<OperationDefinition>;
 
 /** Placeholders for the server and time-series rpcs, which check their permissions themselves. */
 const reading: RpcOperation = { writes: () => false };
@@ -78,6 +79,6 @@ const transactionControlOperations = new Set(["begin", "rollback", "bucket.next"
  */
 export function operationOfRpc(rpc: string, request?: unknown): RpcOperation {
   if (Object.hasOwn(rpcOperations, rpc)) return rpcOperations[rpc] as RpcOperation;
-  const name = String(fieldOf(request, "operation"));
+  const name = String(readUnvalidatedField(request, "operation"));
   return operationsByName.get(name) ?? (transactionControlOperations.has(name) ? reading : writing);
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem } from "../../../engine/series/results/query-result.ts";
 import { messageCodecByName } from "./proto-file.ts";
 import {
   queryEventMessage,
@@ -39,7 +39,7 @@ const chunk = {
 } as const;
 
 test("results of queries are the same on both ends", () => {
-  const events: readonly QueryEvent[] = [
+  const events: readonly QueryResultItem[] = [
     { kind: "series", statementId: 3, series: chunk },
     { kind: "series", statementId: 0, series: { ...chunk, rows: [], tags: [], isPartial: false } },
     { kind: "end", statementId: 1, messages: [], error: undefined, code: undefined },

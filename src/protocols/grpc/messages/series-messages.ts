@@ -2,13 +2,13 @@
 import { CronosError } from "../../../base/errors.ts";
 import type {
   ResultCell,
-  QueryEvent,
+  QueryResultItem,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
 import type {
   SeriesParameter,
-  SeriesSourceStreamItem,
-  SeriesSourceQuery,
+  SeriesBackendStreamItem,
+  SeriesBackendQuery,
 } from "../../../engine/series/statements/series-api.ts";
 import type { ColumnType } from "../../../influxql/column-type.ts";
 import { decodeDataValue, encodeDataValue, isList } from "./data-values.ts";
@@ -27,7 +27,7 @@ export function queryMessage({
   params,
   database,
   policy,
-}: SeriesSourceQuery): QuerySeriesRequest {
+}: SeriesBackendQuery): QuerySeriesRequest {
   const entries = Object.entries(params).map(
     ([name, value]) => [name, encodeDataValue(value)] as const,
   );
@@ -35,7 +35,7 @@ export function queryMessage({
 }
 
 /** Decodes a query. Throws INVALID_ARGUMENT for a parameter of an unsupported type. */
-export function queryFromMessage(message: QuerySeriesRequest): SeriesSourceQuery {
+export function queryFromMessage(message: QuerySeriesRequest): SeriesBackendQuery {
   const { database, policy, text, parameters } = message;
   const entries = Object.entries(parameters).map(([name, value]) => {
     return [name, parameterOf(name, decodeDataValue(value))] as const;
@@ -62,7 +62,7 @@ function badParameter(name: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Invalid parameter ${name}: expected ${expected}`);
 }
 
-export function queryEventMessage(event: QueryEvent): QuerySeriesPartMessage {
+export function queryEventMessage(event: QueryResultItem): QuerySeriesPartMessage {
   const { statementId: statement } = event;
   if (event.kind === "series") return { statement, rows: rowsMessage(event.series) };
   return { statement, end: { error: event.error ?? "", error_code: event.code ?? "" } };
@@ -72,7 +72,7 @@ export function queryEventFromMessage({
   statement: statementId,
   rows,
   end,
-}: QuerySeriesPartMessage): QueryEvent {
+}: QuerySeriesPartMessage): QueryResultItem {
   if (rows !== undefined) return { kind: "series", statementId, series: rowsOf(rows) };
   const { error = "", error_code: code } = end ?? {};
   return {
@@ -84,7 +84,7 @@ export function queryEventFromMessage({
   };
 }
 
-export function streamItemMessage(item: SeriesSourceStreamItem): StreamSeriesPartMessage {
+export function streamItemMessage(item: SeriesBackendStreamItem): StreamSeriesPartMessage {
   const { token } = item;
   return item.kind === "gap" ? { token, gap: true } : { token, rows: rowsMessage(item.chunk) };
 }
@@ -92,7 +92,7 @@ export function streamItemMessage(item: SeriesSourceStreamItem): StreamSeriesPar
 export function streamItemFromMessage({
   token,
   rows,
-}: StreamSeriesPartMessage): SeriesSourceStreamItem {
+}: StreamSeriesPartMessage): SeriesBackendStreamItem {
   return rows === undefined ? { kind: "gap", token } : { kind: "rows", token, chunk: rowsOf(rows) };
 }
 

@@ -3,7 +3,7 @@ import { validateBsonDocument } from "../../../bson/read.ts";
 import type { BucketCursorCall } from "../../../engine/documents/library/document-source.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import {
-  argumentsOfCall,
+  decodePermissionArguments,
   documentOperations,
 } from "../../../engine/operations/document-operations.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
@@ -22,5 +22,9 @@ export function validateBsonArguments(given: Uint8Array | string): Buffer {
  */
 export function authorizeBucketQuery(caller: OperationCaller, call: BucketCursorCall): void {
   const { bucket, operation } = call;
-  authorizeOperation({ ...caller, bucket }, documentOperations[operation], argumentsOfCall(call));
+  authorizeOperation(
+    { ...caller, bucket },
+    documentOperations[operation],
+    decodePermissionArguments(call),
+  );
 }

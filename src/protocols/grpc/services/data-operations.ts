@@ -24,14 +24,14 @@ import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 import { withEventPermissionChecks } from "../../../engine/operations/guarded-events.ts";
 import {
   keyOperations,
-  orderedMapScopeOperations,
+  orderedMapTxOperations,
   namespaceOperations,
 } from "../../../engine/operations/key-operations.ts";
 import { withEventAuditing } from "../../../engine/operations/audited-events.ts";
-import { flattenOperations, methodInvoker } from "../../../engine/operations/operation.ts";
+import { flattenOperations, createMethodInvoker } from "../../../engine/operations/operation.ts";
 import type {
   OperationArguments,
-  Operation,
+  OperationDefinition,
   OperationRunner,
   OperationTable,
 } from "../../../engine/operations/operation.ts";
@@ -66,18 +66,22 @@ export interface DataCallContext extends OperationCaller {
 }
 
 export interface DataOperation {
-  readonly operation: Operation;
+  readonly operation: OperationDefinition;
   /** Checks permissions and arguments, and then runs the operation. */
   run(caller: DataCallContext, values: readonly DataValue[]): Promise<unknown>;
 }
 
-type ApiOf = (caller: DataCallContext, operation: Operation, args: OperationArguments) => object;
+type ApiOf = (
+  caller: DataCallContext,
+  operation: OperationDefinition,
+  args: OperationArguments,
+) => object;
 
 const keysOf = ({ database, namespace }: DataCallContext) => database.namespace(namespace).keys;
 const mapOf = ({ database, namespace }: DataCallContext) => database.namespace(namespace).zmap;
 const treeOf = (
   caller: DataCallContext,
-  operation: Operation,
+  operation: OperationDefinition,
   args: OperationArguments,
 ): NamespacesApi => {
   const check = (namesBelow: ListDescendantNamespaces) =>
@@ -137,7 +141,7 @@ function dataOperationsFrom(
 ): [string, DataOperation][] {
   return flattenOperations(table).map(([member, operation]) => {
     const name = `${prefix}.${member}`;
-    const call = methodInvoker(member);
+    const call = createMethodInvoker(member);
     const run: DataOperation["run"] = async (caller, args) => {
       authorizeOperation(caller, operation, args);
       const refusal = findArgumentError(operation, args, { name, itemsMax: caller.itemsMax });
@@ -164,7 +168,7 @@ const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => 
 
 export const dataOperations: ReadonlyMap<string, DataOperation> = new Map([
   ...dataOperationsFrom("keys", keyOperations, keysOf),
-  ...dataOperationsFrom("zmap", orderedMapScopeOperations, mapOf),
+  ...dataOperationsFrom("zmap", orderedMapTxOperations, mapOf),
   ...dataOperationsFrom("namespaces", namespaceOperations, treeOf),
   ...dataOperationsFrom("events", plainDataEventOperations, eventsOf),
   ...bucketOperations,

@@ -1,24 +1,24 @@
 /** The subset of an open database that the gRPC services use. */
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
-import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
+import type { SeriesAccessControl } from "../../../engine/operations/series-access.ts";
 import type { UserStore } from "../../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
-import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
+import type { QueryStreamManager } from "../../../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
-import type { ItemLimit } from "../../../engine/operations/item-limit.ts";
-import type { OtherShards } from "../../../engine/parts/other-shards.ts";
+import type { CommandItemLimitOptions } from "../../../engine/operations/item-limit.ts";
+import type { CrossShardServices } from "../../../engine/parts/other-shards.ts";
 
-export interface GrpcEngine extends ItemLimit {
+export interface GrpcEngine extends CommandItemLimitOptions {
   /** The keys, ordered maps and namespaces. If omitted, DataService is not served. */
   readonly data?: DataServiceBackend;
   /** Opens a session for interactive transactions. If omitted, Transact is unimplemented. */
   converse?(): LibrarySession;
-  readonly shards?: Pick<OtherShards, "locator"> | undefined;
+  readonly shards?: Pick<CrossShardServices, "locator"> | undefined;
   readonly events: EventsApi;
   /** The event operations that take and return encoded events. */
   readonly encoded: EncodedEventsApi;
@@ -33,6 +33,6 @@ export interface GrpcEngine extends ItemLimit {
   /** The time-series rpcs are served only if this field and the next three are all set. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
   readonly queries?: Pick<QueryService, "run">;
-  readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
-  readonly seriesAccess?: SeriesAccess;
+  readonly seriesWork?: { readonly streams: Pick<QueryStreamManager, "open"> };
+  readonly seriesAccess?: SeriesAccessControl;
 }

@@ -1,6 +1,6 @@
 /** Determines whether a request writes. Queries and pipelines have to be parsed for that. */
 import {
-  isWritingCall,
+  isDocumentWriteCall,
   documentOperations,
 } from "../../../engine/operations/document-operations.ts";
 import { isWritingQuery } from "../../../engine/operations/series-operations.ts";
@@ -19,7 +19,7 @@ export function isWriteRequest(rpc: string, request: unknown): boolean {
     }
     if (operation !== documentOperations.aggregate) return operation.writes([]);
     const args = validateBsonArguments((request as DataRequest).arguments[1]?.bytes ?? "");
-    return isWritingCall({ operation: "aggregate", args });
+    return isDocumentWriteCall({ operation: "aggregate", args });
   } catch {
     // Treat a malformed request as a read. The rpc's handler reports the error later.
     return false;

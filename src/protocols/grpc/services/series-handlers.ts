@@ -9,7 +9,10 @@ import type {
   UntypedServiceImplementation,
   sendUnaryData,
 } from "@grpc/grpc-js";
-import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
+import type {
+  SeriesAccessControl,
+  SeriesCaller,
+} from "../../../engine/operations/series-access.ts";
 import { parseSeriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { RESULT_CHUNK_ROWS } from "../../../engine/series/statements/local-series.ts";
@@ -38,7 +41,7 @@ type QueryCall = ServerWritableStream<QuerySeriesRequest, object>;
 type StreamCall = ServerWritableStream<StreamSeriesRequest, object>;
 
 interface SeriesDependencies extends SeriesServices {
-  readonly access: SeriesAccess;
+  readonly access: SeriesAccessControl;
   readonly limits: GrpcEngine["limits"];
 }
 
@@ -77,7 +80,7 @@ export type SeriesCall = Omit<AnyCall, "request">;
 
 /** Returns the caller that the call's credentials identify. Rejects with UNAUTHENTICATED. */
 export async function authenticateSeriesCall(
-  access: SeriesAccess,
+  access: SeriesAccessControl,
   call: SeriesCall,
 ): Promise<SeriesCaller> {
   const [header] = call.metadata.get("authorization");

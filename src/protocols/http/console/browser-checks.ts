@@ -16,7 +16,7 @@ import { abbreviateValue } from "../../../base/invalid-argument.ts";
 import { accountForHeader } from "../../../engine/auth/request-auth.ts";
 import { encodeLoginHeader } from "../../../engine/auth/login-header.ts";
 import type { LoginSession } from "../../../engine/auth/logins.ts";
-import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
+import type { SeriesAccessControl } from "../../../engine/operations/series-access.ts";
 import type { UserStore } from "../../../engine/auth/users.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
@@ -54,7 +54,7 @@ export interface BrowserContext {
 export interface BrowserCheckDependencies {
   readonly web: WebSettings | undefined;
   readonly users: UserStore | undefined;
-  readonly series: Pick<SeriesAccess, "isProtected"> | undefined;
+  readonly series: Pick<SeriesAccessControl, "isProtected"> | undefined;
   /** The paths of the InfluxDB routes that require permissions, in the router's syntax. */
   readonly seriesPaths: ReadonlySet<string>;
   readonly corsOrigins: () => readonly string[];

@@ -13,7 +13,7 @@ import {
 } from "../../../engine/auth/statistics-request.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { noTopics } from "../../../engine/operations/define-event-operation.ts";
+import { extractNoTopics } from "../../../engine/operations/define-event-operation.ts";
 import {
   consumerAccessRequests,
   topicAccessRequests,
@@ -23,7 +23,7 @@ import {
   deleteKeysAccessRequest,
   listKeysAccessRequest,
 } from "../../../engine/operations/key-requests.ts";
-import type { Operation } from "../../../engine/operations/operation.ts";
+import type { OperationDefinition } from "../../../engine/operations/operation.ts";
 import { maySeePayloads } from "../../../engine/operations/payload-permissions.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { requiredOperationByTaskAction } from "../../../engine/monitor/bulk-task.ts";
@@ -77,7 +77,7 @@ const consuming: Requirement = ({ allows, name, namespace }) => {
  * Returns a requirement that the user may run `operation`, on a sample bucket or delivery or on the
  * whole namespace.
  */
-function onOperation(operation: Operation, isNamed = false): Requirement {
+function onOperation(operation: OperationDefinition, isNamed = false): Requirement {
   const isOnDelivery =
     operation.isUnlimited === true || operation === eventOperations.reportProgress;
   return ({ allows, name, namespace }) => {
@@ -88,7 +88,7 @@ function onOperation(operation: Operation, isNamed = false): Requirement {
   };
 }
 
-function onTopic(operation: Operation): Requirement {
+function onTopic(operation: OperationDefinition): Requirement {
   return ({ allows, name, namespace }) => {
     return allows(...topicAccessRequests(operation, namespace, [toBinaryString(name)]));
   };
@@ -98,8 +98,8 @@ function onTopic(operation: Operation): Requirement {
  * Returns the requirement of a route that maps to one operation. List routes require no topic: they
  * return the topics that the user may read, possibly none.
  */
-function requirementOf({ path }: Route, operation: Operation): Requirement {
-  const takesTopic = "topics" in operation && operation.topics !== noTopics;
+function requirementOf({ path }: Route, operation: OperationDefinition): Requirement {
+  const takesTopic = "topics" in operation && operation.topics !== extractNoTopics;
   const isOnTopic = takesTopic && (path.includes("{topic}") || operation.writes([]));
   return isOnTopic ? onTopic(operation) : onOperation(operation, path.includes("{bucket}"));
 }

@@ -9,7 +9,7 @@ import type { TopicToBucketBindingManager } from "../../../engine/documents/bind
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { DocumentService } from "../../../engine/documents/documents.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -60,14 +60,14 @@ export class HttpDocuments {
 export interface ScopedDocumentsDependencies {
   readonly documents: DocumentService;
   readonly clock: Clock;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly caller: Caller;
   readonly cursors: PageCursors;
 }
 
 export class ScopedDocuments {
   readonly documents: DocumentService;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly clock: Clock;
   readonly caller: Caller;
   readonly cursors: PageCursors;

@@ -8,7 +8,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
@@ -24,7 +24,7 @@ const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** The caller of a query, and the session context in which its documents are read. */
 export interface CursorOwner {
   readonly caller: Caller;
-  readonly context: Pick<CallContext, "settled">;
+  readonly context: Pick<SessionCallContext, "settled">;
 }
 
 /** A query whose documents come in pages. */

@@ -1,5 +1,8 @@
 /** Authenticates the requests of the InfluxDB routes. */
-import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
+import type {
+  SeriesAccessControl,
+  SeriesCaller,
+} from "../../../engine/operations/series-access.ts";
 import { parseSeriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
@@ -8,7 +11,7 @@ import type { InfluxRequest } from "./influx-route.ts";
  */
 export async function authenticateCaller(
   { query, headers, client }: Pick<InfluxRequest, "query" | "headers" | "client">,
-  access: Pick<SeriesAccess, "verify" | "authenticate">,
+  access: Pick<SeriesAccessControl, "verify" | "authenticate">,
 ): Promise<SeriesCaller> {
   const { authorization } = headers;
   const header = typeof authorization === "string" ? authorization : undefined;

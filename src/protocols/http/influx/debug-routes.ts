@@ -3,7 +3,7 @@
  * statistics as one JSON object, and /debug/requests counts requests per client.
  */
 import { Readable } from "node:stream";
-import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { formatDuration } from "../../../influxql/duration.ts";
 import { cellJson, goJsonString } from "./encode-json.ts";
@@ -71,7 +71,7 @@ async function* requestCountsJson(
 }
 
 /** Builds the response of /debug/vars from the result of SHOW STATS. */
-async function variables(events: AsyncIterable<QueryEvent>): Promise<InfluxResponse> {
+async function variables(events: AsyncIterable<QueryResultItem>): Promise<InfluxResponse> {
   const members: string[] = [];
   for await (const event of events) {
     if (event.kind === "series") members.push(variable(event.series));

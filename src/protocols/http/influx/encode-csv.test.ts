@@ -1,7 +1,7 @@
 /** Tests CSV output with changing headers, quoting, missing tags and errors. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { encodeCsv } from "./encode-csv.ts";
 
 const series: ResultSeries = {
@@ -21,7 +21,7 @@ const series: ResultSeries = {
 };
 const end = { kind: "end", statementId: 0, messages: [], error: undefined } as const;
 
-async function* events(): AsyncGenerator<QueryEvent> {
+async function* events(): AsyncGenerator<QueryResultItem> {
   yield { kind: "series", statementId: 0, series };
   yield { kind: "series", statementId: 0, series: { ...series, columns: ["time", "w"], rows: [] } };
   yield { ...end, error: "a, b" };

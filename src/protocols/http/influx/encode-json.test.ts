@@ -1,7 +1,7 @@
 /** Tests the exact bytes of JSON results. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import {
   cellJson,
   indentedJson,
@@ -21,7 +21,7 @@ const series: ResultSeries = {
 const end = { kind: "end", statementId: 0, messages: [], error: undefined } as const;
 const head = '{"name":"m","tags":{"h":"a"},"columns":["time","v"],';
 
-async function* events(...all: readonly QueryEvent[]): AsyncGenerator<QueryEvent> {
+async function* events(...all: readonly QueryResultItem[]): AsyncGenerator<QueryResultItem> {
   yield* all;
 }
 

@@ -9,7 +9,7 @@
 import type {
   ResultCell,
   StatementMessage,
-  QueryEvent,
+  QueryResultItem,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
 import { printLocalTime, printTime } from "../../../influxql/print-expression.ts";
@@ -18,7 +18,7 @@ import { zoneOffsetLookupFor } from "../../../influxql/select/compile/zone-time.
 /** The number of characters to buffer before sending them. */
 const PIECE_CHARS = 32 * 1024;
 
-export type QueryEventStream = AsyncIterable<QueryEvent>;
+export type QueryEventStream = AsyncIterable<QueryResultItem>;
 
 /**
  * Encodes all results as one JSON document. `unit` is the time unit in nanoseconds, or undefined

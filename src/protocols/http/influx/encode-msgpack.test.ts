@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, ExtData } from "@msgpack/msgpack";
-import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { encodeMsgpack } from "./encode-msgpack.ts";
 
 const series: ResultSeries = {
@@ -15,7 +15,7 @@ const series: ResultSeries = {
 };
 const messages = [{ level: "info", text: "x" }] as const;
 
-async function* events(): AsyncGenerator<QueryEvent> {
+async function* events(): AsyncGenerator<QueryResultItem> {
   yield { kind: "series", statementId: 0, series };
   yield { kind: "series", statementId: 0, series: { ...series, isPartial: false } };
   yield { kind: "end", statementId: 0, messages, error: undefined };

@@ -8,7 +8,7 @@
  */
 import type {
   ResultCell,
-  QueryEvent,
+  QueryResultItem,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
 import type { QueryEventStream } from "./encode-json.ts";
@@ -21,7 +21,7 @@ interface PackedSeries {
   last: ResultSeries;
 }
 
-type StatementEnd = Extract<QueryEvent, { kind: "end" }>;
+type StatementEnd = Extract<QueryResultItem, { kind: "end" }>;
 
 /** Encodes the complete response. */
 export async function encodeMsgpack(

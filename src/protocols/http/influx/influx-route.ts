@@ -5,10 +5,13 @@
  */
 import type { Readable } from "node:stream";
 import type { CancelSignal } from "../../../base/cancellation.ts";
-import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
+import type {
+  SeriesAccessControl,
+  SeriesCaller,
+} from "../../../engine/operations/series-access.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
-import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
+import type { QueryStreamManager } from "../../../engine/series/standing/series-streams.ts";
 import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
 import type { WriteSender } from "../../../sharding/points/forwarded-writes.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
@@ -25,7 +28,7 @@ export const INFLUX_BODY_BYTES_MAX = 25_000_000;
 /** The services that the InfluxDB routes use. */
 export interface InfluxBackend extends DroppedSampleListener {
   readonly access: Pick<
-    SeriesAccess,
+    SeriesAccessControl,
     "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "queryCallerOf" | "onChange"
   >;
   readonly writes: {
@@ -36,7 +39,7 @@ export interface InfluxBackend extends DroppedSampleListener {
   /** The limits of users and API keys. If omitted, requests are not limited. */
   readonly limits?: LimitEnforcer | undefined;
   /** The service for streaming queries, and the clock for their timers. */
-  readonly streams?: { readonly open: SeriesStreams["open"]; readonly clock: Clock };
+  readonly streams?: { readonly open: QueryStreamManager["open"]; readonly clock: Clock };
 }
 
 export interface InfluxRequest {

@@ -6,7 +6,7 @@
  * GROUP BY tags become extra columns at the end. `sequence_number` is always 1, because a series
  * has only one point per timestamp.
  */
-import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { cellJson, goJsonString } from "./encode-json.ts";
 
 export interface LegacyJsonOptions {
@@ -17,7 +17,7 @@ export interface LegacyJsonOptions {
 }
 
 export async function* encodeLegacyJson(
-  events: AsyncIterable<QueryEvent>,
+  events: AsyncIterable<QueryResultItem>,
   form: LegacyJsonOptions,
 ): AsyncGenerator<string, void, undefined> {
   let before = "[";

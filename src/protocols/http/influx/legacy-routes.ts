@@ -6,11 +6,11 @@ import { Readable } from "node:stream";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { parseJsonBytes } from "../../../base/plain-json.ts";
 import { isError } from "../../../base/any-realm.ts";
-import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { quoteName } from "../../../influxql/quote.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
+import { someSubexpression } from "../../../influxql/walk.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { coalesceChunks } from "./coalesce-chunks.ts";
 import { legacyTimeUnit } from "./json-points.ts";
@@ -130,7 +130,7 @@ async function run(
   { caller, client, params, signal }: InfluxRequest,
   { access, queries }: InfluxBackend,
   statements: readonly Statement[],
-): Promise<AsyncIterable<QueryEvent> | string> {
+): Promise<AsyncIterable<QueryResultItem> | string> {
   const database = params["db"] ?? "";
   access.authorizeQuery(caller, statements, { database, client });
   const asked = { database, policy: "", isReadOnly: false, chunkRows: PIECE_ROWS, signal };
@@ -170,6 +170,6 @@ function newestFirst(statement: Statement): Statement {
 function givesPoints(statement: Statement): boolean {
   if (statement.kind !== "select") return false;
   return !statement.fields.some(({ expression }) => {
-    return anyExpression(expression, ({ kind }) => kind === "call" || kind === "distinct");
+    return someSubexpression(expression, ({ kind }) => kind === "call" || kind === "distinct");
   });
 }

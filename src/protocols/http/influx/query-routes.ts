@@ -8,7 +8,7 @@ import { isError } from "../../../base/any-realm.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { hasWritingStatement } from "../../../engine/operations/series-operations.ts";
-import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
+import type { QueryResultItem } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { negotiateMediaType } from "./accepted-type.ts";
@@ -146,7 +146,7 @@ function stream(asked: ParsedQuery, backend: InfluxBackend): InfluxResponse {
   }
 }
 
-async function drain(events: AsyncIterable<QueryEvent>): Promise<void> {
+async function drain(events: AsyncIterable<QueryResultItem>): Promise<void> {
   // Discard results and errors, because no client is waiting for them.
   try {
     for await (const event of events) void event;
@@ -168,14 +168,14 @@ function isBuffered({ request, parameters }: ParsedQuery): boolean {
  * sent.
  */
 async function awaitFirstEvent(
-  events: AsyncGenerator<QueryEvent>,
-): Promise<AsyncIterable<QueryEvent>> {
+  events: AsyncGenerator<QueryResultItem>,
+): Promise<AsyncIterable<QueryResultItem>> {
   const first = await events.next();
   return joined(first.done === true ? [] : [first.value], events);
 }
 
 async function encoded(
-  events: AsyncGenerator<QueryEvent>,
+  events: AsyncGenerator<QueryResultItem>,
   asked: ParsedQuery,
 ): Promise<InfluxResponse> {
   const { request, parameters } = asked;

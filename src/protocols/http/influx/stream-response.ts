@@ -15,7 +15,7 @@
 import { PassThrough } from "node:stream";
 import { toCronosError } from "../../../base/errors.ts";
 import { getOrCreate } from "../../../base/maps.ts";
-import type { StreamItem } from "../../../engine/series/standing/query-stream.ts";
+import type { QueryStreamItem } from "../../../engine/series/standing/query-stream.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { startHeartbeat } from "../heartbeat.ts";
@@ -44,7 +44,7 @@ export interface StreamResponseOptions {
 const texts = new WeakMap<SeriesChunk, Map<bigint | undefined, string>>();
 
 export function streamResponse(
-  items: AsyncIterableIterator<StreamItem>,
+  items: AsyncIterableIterator<QueryStreamItem>,
   { form, unit, clock, warnings }: StreamResponseOptions,
 ): InfluxResponse {
   const body = new PassThrough({ highWaterMark: WAITING_CHARS_MAX });
@@ -72,8 +72,8 @@ export function streamResponse(
 /** Resolves at the end of the stream, with the error if there was one. */
 async function writeItems(
   body: PassThrough,
-  items: AsyncIterable<StreamItem>,
-  textOf: (item: StreamItem) => string,
+  items: AsyncIterable<QueryStreamItem>,
+  textOf: (item: QueryStreamItem) => string,
 ): Promise<string | undefined> {
   try {
     for await (const item of items) {
@@ -87,7 +87,7 @@ async function writeItems(
   }
 }
 
-function itemText(item: StreamItem, form: StreamFormat, unit: bigint | undefined): string {
+function itemText(item: QueryStreamItem, form: StreamFormat, unit: bigint | undefined): string {
   const { token } = item;
   if (item.kind === "gap") {
     return form === "sse"

@@ -9,7 +9,10 @@ import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import { printExtendedJson } from "../../../bson/extended-json.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
+import type {
+  OperationArguments,
+  OperationDefinition,
+} from "../../../engine/operations/operation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { documentResponse, jsonContentType } from "../documents/document-response.ts";
@@ -50,7 +53,7 @@ type QueryHandler = (asked: QueryRequest, place: ScopedDocuments) => Promise<Rou
 
 interface QueryDefinition {
   readonly name: string;
-  readonly operation: Operation;
+  readonly operation: OperationDefinition;
   readonly argumentsOf?: (fields: RequestFields) => OperationArguments;
   readonly summary: string;
   readonly fields: Readonly<Record<string, Schema<unknown>>>;

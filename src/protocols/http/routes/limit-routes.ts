@@ -11,7 +11,7 @@ import {
   limitNames,
 } from "../../../engine/limits/limit-names.ts";
 import type { LimitName } from "../../../engine/limits/limit-names.ts";
-import { visibleLimits } from "../../../engine/operations/visible-limits.ts";
+import { limitsVisibleToPrincipal } from "../../../engine/operations/visible-limits.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { HttpBackend } from "../route.ts";
 import {
@@ -57,7 +57,7 @@ const listLimits = defineRoute({
   async handle(_request, { limits, sender, seriesAccess: access }) {
     if (limits === undefined) return okResponse({ limits: [] });
     if (sender === undefined || access === undefined) return okResponse({ limits: limits.list() });
-    return okResponse({ limits: visibleLimits(sender, { limits, access }) });
+    return okResponse({ limits: limitsVisibleToPrincipal(sender, { limits, access }) });
   },
 });
 

@@ -8,12 +8,15 @@ import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { WorkflowRun } from "../../../engine/library/workflows-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { hiddenText, maySeePayloads } from "../../../engine/operations/payload-permissions.ts";
+import {
+  redactedTextPlaceholder,
+  maySeePayloads,
+} from "../../../engine/operations/payload-permissions.ts";
 import {
   checkWorkflowName,
   workflowStorageName,
   formatRunLabel,
-  WORKFLOW_PREFIX,
+  WORKFLOW_STORAGE_NAME_PREFIX,
 } from "../../../jobs/workflows/run-record.ts";
 import { createWorkflowsApi, workflowWriteOperations } from "../../../jobs/workflows/workflows.ts";
 import { admitEvents } from "../admit-request.ts";
@@ -112,12 +115,14 @@ const listWorkflows = defineRoute({
   },
   async handle(_request, backend) {
     const topics = (await backend.events.listTopics()).filter(({ topic }) => {
-      return topic.startsWith(WORKFLOW_PREFIX) && topic !== WORKFLOW_PREFIX;
+      return (
+        topic.startsWith(WORKFLOW_STORAGE_NAME_PREFIX) && topic !== WORKFLOW_STORAGE_NAME_PREFIX
+      );
     });
     const standings = await findMonitor(backend)?.topics(topics.map(({ topic }) => topic));
     const workflows = topics.map(({ topic, pending, paused }, at) => {
       const { waiting = 0, out = 0, dead = 0 } = standings?.[at] ?? {};
-      const workflow = topic.slice(WORKFLOW_PREFIX.length);
+      const workflow = topic.slice(WORKFLOW_STORAGE_NAME_PREFIX.length);
       return { workflow, running: waiting + out, waiting: pending, failed: dead, paused };
     });
     return okResponse({ workflows });
@@ -285,12 +290,12 @@ function authorize({ library, caller }: HttpBackend, action: WorkflowAction, wor
 
 function withoutPayloads(run: WorkflowRun): WorkflowRun {
   const withoutResult = <Item extends { readonly result?: unknown }>(item: Item): Item => {
-    return item.result === undefined ? item : { ...item, result: hiddenText };
+    return item.result === undefined ? item : { ...item, result: redactedTextPlaceholder };
   };
   return {
     ...withoutResult(run),
-    input: hiddenText,
+    input: redactedTextPlaceholder,
     steps: run.steps.map(withoutResult),
-    signals: run.signals.map((signal) => ({ ...signal, data: hiddenText })),
+    signals: run.signals.map((signal) => ({ ...signal, data: redactedTextPlaceholder })),
   };
 }

@@ -8,7 +8,10 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import type { OperationCaller } from "../../../engine/operations/authorize.ts";
-import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
+import type {
+  OperationArguments,
+  OperationDefinition,
+} from "../../../engine/operations/operation.ts";
 import type { JobStore, JobTransaction } from "../../../jobs/job-store.ts";
 
 /**
@@ -50,7 +53,7 @@ export function createPermissionCheckedStore(db: Database, caller: OperationCall
   return store;
 }
 
-type Operations = Readonly<Record<string, Operation>>;
+type Operations = Readonly<Record<string, OperationDefinition>>;
 
 function guarded<Api extends object>(
   api: Api,

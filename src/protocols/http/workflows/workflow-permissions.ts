@@ -8,7 +8,7 @@ import type { UserPermissions } from "../../../engine/auth/access.ts";
 import { sampleNameForPattern } from "../../../engine/auth/example-names.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { WORKFLOW_PREFIX } from "../../../jobs/workflows/run-record.ts";
+import { WORKFLOW_STORAGE_NAME_PREFIX } from "../../../jobs/workflows/run-record.ts";
 
 const EXAMPLES_MAX = 64;
 
@@ -46,9 +46,13 @@ export function exampleWorkflowTopics({ state }: UserPermissions): readonly stri
   const patterns = ruleSetsOf(state).flatMap(({ keys }) => keys.map(({ pattern }) => pattern));
   const names = patterns
     .map((pattern) =>
-      sampleNameForPattern(pattern.startsWith("*") ? WORKFLOW_PREFIX + pattern : pattern),
+      sampleNameForPattern(
+        pattern.startsWith("*") ? WORKFLOW_STORAGE_NAME_PREFIX + pattern : pattern,
+      ),
     )
-    .filter((name) => name.startsWith(WORKFLOW_PREFIX))
+    .filter((name) => name.startsWith(WORKFLOW_STORAGE_NAME_PREFIX))
     .slice(0, EXAMPLES_MAX);
-  return [`${WORKFLOW_PREFIX}x`, ...names].map((name) => Buffer.from(name, "latin1").toString());
+  return [`${WORKFLOW_STORAGE_NAME_PREFIX}x`, ...names].map((name) =>
+    Buffer.from(name, "latin1").toString(),
+  );
 }

@@ -10,7 +10,7 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import type { DocumentService } from "../../../engine/documents/documents.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
@@ -103,7 +103,7 @@ interface Counts {
 
 interface StatementContext {
   readonly documents: DocumentService;
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   readonly args: CommandCall["args"];
   readonly once: RetryableWriteAttempt | undefined;
 }

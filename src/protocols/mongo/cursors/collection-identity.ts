@@ -5,7 +5,7 @@
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
 import type { DocumentService } from "../../../engine/documents/documents.ts";
 import { viewDefinitionOf } from "../../../engine/documents/view-definition.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
 export type CollectionIdentity = Pick<BucketInfo, "name" | "uuid">;
@@ -16,7 +16,7 @@ export type CollectionIdentity = Pick<BucketInfo, "name" | "uuid">;
  */
 export function resolveCollection(
   documents: DocumentService,
-  context: CallContext,
+  context: SessionCallContext,
   name: string,
 ): CollectionIdentity | undefined {
   const info = documents.findBucket(context, name);
@@ -27,7 +27,7 @@ export function resolveCollection(
 /** Throws QueryPlanKilled if the collection was dropped or renamed. */
 export function checkCollectionExists(
   documents: DocumentService,
-  context: CallContext,
+  context: SessionCallContext,
   { name, uuid }: CollectionIdentity,
 ): void {
   const isIt = (info: BucketInfo | undefined): boolean => {

@@ -2,8 +2,8 @@
 import { globMatches } from "../../../base/glob.ts";
 import { keyToBytes } from "../../../base/key.ts";
 import { dumpLibraries, librarySourcesInDump } from "../../../engine/scripts/function-dump.ts";
-import type { FunctionInfo } from "../../../engine/scripts/function-library.ts";
-import { deleteLibrary, flushLibraries } from "../../../engine/scripts/function-rows.ts";
+import type { LuaFunctionInfo } from "../../../engine/scripts/function-library.ts";
+import { deleteLibrary, deleteAllLibraries } from "../../../engine/scripts/function-rows.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -55,7 +55,7 @@ function flush({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   if (!args.every((mode) => isKeyword(mode, "SYNC") || isKeyword(mode, "ASYNC"))) {
     throw new ReplyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
   }
-  session.writeApart(flushLibraries);
+  session.writeApart(deleteAllLibraries);
   reply.ok();
 }
 
@@ -91,7 +91,7 @@ function listOptions(args: readonly Buffer[]) {
   return { pattern, withCode };
 }
 
-function writeFunction({ name, description, flags }: FunctionInfo, reply: ReplyWriter): void {
+function writeFunction({ name, description, flags }: LuaFunctionInfo, reply: ReplyWriter): void {
   reply.map(3);
   const start = ["name", name, "description", description && keyToBytes(description), "flags"];
   for (const value of start) reply.value(value);

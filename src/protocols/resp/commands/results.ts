@@ -5,7 +5,10 @@
  *   EVENT.PROGRESS delivery text
  *   EVENT.RESULT topic id [BLOCK ms] [UPDATES n]
  */
-import { maySeePayloads, redactResult } from "../../../engine/operations/payload-permissions.ts";
+import {
+  maySeePayloads,
+  redactResultAndProgress,
+} from "../../../engine/operations/payload-permissions.ts";
 import type { EventResult } from "../../../models/events/results/event-results.ts";
 import type { RespClient } from "../command.ts";
 import { unblockedError } from "../reply-error.ts";
@@ -64,6 +67,8 @@ async function readResult(client: RespClient, args: readonly Buffer[], reply: Re
   }
   if (found === undefined) return reply.null();
   const isShown = maySeePayloads(client.account.access, "result", topic);
-  const { state, result, progress, updates, error } = isShown ? found : redactResult(found);
+  const { state, result, progress, updates, error } = isShown
+    ? found
+    : redactResultAndProgress(found);
   return reply.value({ state, result, progress, updates, error });
 }

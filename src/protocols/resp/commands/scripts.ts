@@ -1,5 +1,5 @@
 /** Implements EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
-import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
 import { numKeysSpec } from "../command-keys.ts";
@@ -18,7 +18,7 @@ import { defineCommands, isKeyword, keyAt, keysFrom } from "./arguments.ts";
 const RERUNS_MAX = 8;
 const evalFlags = ["noscript", "stale", "skip-monitor", "movablekeys"] as const;
 
-interface Evaluation extends ScriptCall {
+interface Evaluation extends ScriptCallRequest {
   readonly reruns?: number;
   /** The raw arguments of the EVAL or FCALL command. */
   readonly words: readonly Buffer[];

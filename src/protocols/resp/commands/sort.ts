@@ -2,7 +2,7 @@
 import { keyAfterPrefix, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
-import { redisCategoriesByCommand } from "../../../engine/operations/redis-categories.ts";
+import { redisAclCategoriesByCommand } from "../../../engine/operations/redis-categories.ts";
 import { sortElements, sortAndStore } from "../../../models/keys/sort.ts";
 import type { SortRequest } from "../../../models/keys/sort.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
@@ -119,7 +119,7 @@ function whyDenied({ account, session }: RespClient, command: string, pattern: s
   const begin = pattern.slice(0, star);
   const denial = account.access.denial({
     command,
-    categories: redisCategoriesByCommand.get(command) ?? [],
+    categories: redisAclCategoriesByCommand.get(command) ?? [],
     namespaces: [toBinaryString(session.namespaceName)],
     keys: [],
     ranges: [{ begin, end: keyAfterPrefix(begin) }],

@@ -10,7 +10,7 @@ import {
 } from "../../../engine/documents/committed-in-steps.ts";
 import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
 import { withBucketErrors } from "./bucket-errors.ts";
@@ -26,12 +26,12 @@ import { toSerializableError } from "../transaction-failure.ts";
  * Documents.atomically(), so a batch is all or nothing.
  */
 export type DocumentBatchMutator = (
-  context: CallContext,
+  context: SessionCallContext,
   documents: readonly Buffer[],
 ) => MaybePromise<readonly BsonValue[]>;
 
 export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
   /** Whether all batches run in one command, with a single reply (the ALL option). */
   readonly isAll: boolean;
   readonly change: DocumentBatchMutator;
@@ -102,7 +102,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
       return andThen(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
-        const run = insert ?? ((inner: CallContext) => change(inner, documents));
+        const run = insert ?? ((inner: SessionCallContext) => change(inner, documents));
         return client.server.engine.documents.atomically(context, bucket, run);
       });
     });

@@ -4,7 +4,7 @@ import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { checkPermissions } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, isKeyword } from "../commands/arguments.ts";
@@ -151,7 +151,7 @@ interface Modification {
 }
 
 function modifyOne(
-  context: CallContext,
+  context: SessionCallContext,
   found: Buffer | undefined,
   { bucket, request, given, options }: Modification,
 ): MaybePromise<{ readonly document: Buffer | undefined }> {

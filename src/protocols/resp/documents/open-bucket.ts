@@ -2,7 +2,7 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
 import type { DocumentService } from "../../../engine/documents/documents.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import { bucketBeingRemovedError, noSuchBucketError } from "./bucket-errors.ts";
@@ -14,7 +14,7 @@ export interface OpenBucket {
   readonly collation: BsonDocument | undefined;
   readonly documents: DocumentService;
   /** The transaction and namespace in which the command has started. */
-  readonly context: CallContext;
+  readonly context: SessionCallContext;
 }
 
 export function documentServiceOf(client: RespClient): DocumentService {

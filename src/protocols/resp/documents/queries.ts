@@ -2,7 +2,7 @@
 import type { BsonValue } from "../../../bson/types.ts";
 import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import type { CallContext } from "../../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, keywordAt } from "../commands/arguments.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
@@ -197,7 +197,7 @@ interface Updating extends FindArguments {
 }
 
 function updateMatched(
-  context: CallContext,
+  context: SessionCallContext,
   { bucket, asked, options, given }: Updating,
   found: readonly Buffer[],
 ): MaybePromise<readonly BsonValue[]> {
@@ -214,7 +214,7 @@ function updateMatched(
 }
 
 function upsert(
-  context: CallContext,
+  context: SessionCallContext,
   { bucket, asked, options, given }: Updating,
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;

@@ -5,7 +5,7 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
-import type { Script } from "../../../engine/scripts/script.ts";
+import type { CompiledLuaScript } from "../../../engine/scripts/script.ts";
 import type { CommandLookup, RespClient, SentCommand } from "../command.ts";
 import { keyAt } from "../commands/arguments.ts";
 import { isPublish, routeOfCommand } from "./command-routes.ts";
@@ -26,7 +26,7 @@ const binding =
 /** Matches indirect command calls and modifications of KEYS. */
 const indirect = /\bredis\b(?!\.\w)|\.p?call\b|\bKEYS\[[^\]]{0,40}\]\s*=(?!=)|insert\(KEYS/;
 
-const known = new WeakMap<Script, boolean>();
+const known = new WeakMap<CompiledLuaScript, boolean>();
 
 export function mayUseUndeclaredKeys(
   { server, session }: RespClient,

@@ -11,8 +11,8 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
-import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-library.ts";
+import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { runAcrossShards, unwrapOutcome } from "../../../sharding/keys/cross-shard-key-runner.ts";
@@ -51,7 +51,10 @@ const GUESSES_MIN = 16;
 const endOfRun = new Error("The script needs another process");
 
 /** Runs a script in a cross-shard transaction, and resolves with its reply. */
-export function runCrossShardScript(parts: RoutingContext, call: ScriptCall): Promise<Buffer> {
+export function runCrossShardScript(
+  parts: RoutingContext,
+  call: ScriptCallRequest,
+): Promise<Buffer> {
   const { coordinator, client, found } = parts;
   const seed = client.session.random.below(2 ** 31);
   const plan = (): LockPlan => {
@@ -72,7 +75,7 @@ export function runCrossShardScript(parts: RoutingContext, call: ScriptCall): Pr
  */
 export async function sendScript(
   parts: RoutingContext,
-  call: ScriptCall,
+  call: ScriptCallRequest,
   { shard, args }: SingleShardScript,
 ) {
   await parts.links.whenUp(shard);
@@ -83,10 +86,10 @@ export async function sendScript(
   return parts.forwarder.ask(shard, { name: Buffer.from(name), args: sent }, "parts");
 }
 
-class CrossShardScript implements ScriptHost {
+class CrossShardScript implements ScriptCommandExecutor {
   readonly #parts: RoutingContext;
   readonly #work: CrossShardKeyRunner;
-  readonly #call: ScriptCall;
+  readonly #call: ScriptCallRequest;
   readonly #commands: ScriptCommandRunner;
   readonly #replies: Buffer[] = [];
   /** The first command that has no reply yet. It has already passed the checks. */
@@ -96,7 +99,7 @@ class CrossShardScript implements ScriptHost {
   /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
   #hasSent = false;
 
-  constructor(parts: RoutingContext, work: CrossShardKeyRunner, call: ScriptCall) {
+  constructor(parts: RoutingContext, work: CrossShardKeyRunner, call: ScriptCallRequest) {
     this.#parts = parts;
     this.#work = work;
     this.#call = call;

@@ -8,7 +8,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
-import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { SlotRoutes } from "../../../sharding/placement/routes.ts";
 import type { UnblockReason } from "../../clients.ts";
@@ -235,7 +235,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   }
 
   async #runCrossShardScript(
-    call: ScriptCall,
+    call: ScriptCallRequest,
     whole: SingleShardScript | undefined,
   ): Promise<Buffer> {
     await waitForDurableLocalWrites(this.client);

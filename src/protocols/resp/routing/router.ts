@@ -10,7 +10,7 @@
  */
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { TransactionControl } from "../../../engine/sessions/session.ts";
-import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { CrossShardWaits } from "../../../sharding/keys/cross-shard-waits.ts";
 import { isMapOutdated } from "../../../sharding/placement/routes.ts";
 import type {
@@ -85,7 +85,7 @@ export class ShardCommandRouter implements CommandRouter {
     return this.#host.shards.waits;
   }
 
-  async runCrossShardScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer> {
+  async runCrossShardScript(call: ScriptCallRequest, whole?: SingleShardScript): Promise<Buffer> {
     const { parts } = this.#executor.state;
     const { routes } = this.#host.shards;
     // Enter without waiting for a pending slot map change, which may itself be waiting for this

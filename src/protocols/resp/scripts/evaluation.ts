@@ -1,6 +1,6 @@
 /** Parses the arguments of EVAL, EVALSHA and FCALL, and writes the script's result. */
-import { errorCountedField } from "../../../engine/scripts/redis-library.ts";
-import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import { skipErrorStatsFieldName } from "../../../engine/scripts/redis-library.ts";
+import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import { Table } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import type { RespClient } from "../command.ts";
@@ -14,7 +14,7 @@ export function scriptCallOf(
   client: RespClient,
   name: string,
   args: readonly Buffer[],
-): ScriptCall {
+): ScriptCallRequest {
   const {
     session,
     server: {
@@ -44,7 +44,7 @@ export function writeScriptResult(
 ): boolean {
   const { onError } = reply;
   const hasFailed = result instanceof Table && typeof result.get("err") === "string";
-  if (hasFailed && result.get(errorCountedField) === true) reply.onError = undefined;
+  if (hasFailed && result.get(skipErrorStatsFieldName) === true) reply.onError = undefined;
   try {
     luaToReply(result, { reply, version });
   } finally {

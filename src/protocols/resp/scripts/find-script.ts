@@ -1,6 +1,6 @@
 /** Resolves the first two arguments of EVAL, EVALSHA, FCALL and their read-only forms. */
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
-import type { Script } from "../../../engine/scripts/script.ts";
+import type { CompiledLuaScript } from "../../../engine/scripts/script.ts";
 import type { RespClient } from "../command.ts";
 import { integerAt, keyAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -15,7 +15,7 @@ export function findScript(
   }: RespClient,
   command: string,
   args: readonly Buffer[],
-): { readonly script: Script; readonly count: number } {
+): { readonly script: CompiledLuaScript; readonly count: number } {
   if (command.startsWith("fcall")) {
     const script = scripts.functions.find(session, keyAt(args, 0));
     if (script === undefined) throw new ReplyError("ERR Function not found");

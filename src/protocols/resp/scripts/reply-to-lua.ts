@@ -3,7 +3,7 @@
  * because this server wrote it.
  */
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
-import { errorCountedField } from "../../../engine/scripts/redis-library.ts";
+import { skipErrorStatsFieldName } from "../../../engine/scripts/redis-library.ts";
 import { chargeAllocation } from "../../../lua/runtime/meter.ts";
 import { toNumber } from "../../../lua/runtime/numbers.ts";
 import { STRING_OVERHEAD_BYTES } from "../../../lua/runtime/operators.ts";
@@ -34,7 +34,9 @@ function read(input: Input): Value {
     case "+":
       return new Table().set("ok", decodeLatin1(bytes, at + 1, end));
     case "-":
-      return new Table().set("err", decodeLatin1(bytes, at + 1, end)).set(errorCountedField, true);
+      return new Table()
+        .set("err", decodeLatin1(bytes, at + 1, end))
+        .set(skipErrorStatsFieldName, true);
     case "_":
       return undefined;
     case "#":

@@ -4,8 +4,8 @@
  */
 import { must } from "../../../base/assert.ts";
 import { bufferView } from "../../../base/buffer-view.ts";
-import { tooManyItemsError } from "../../../engine/operations/item-limit.ts";
-import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
+import { findTooManyItemsError } from "../../../engine/operations/item-limit.ts";
+import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-library.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { accessDenial, denyAccess } from "../access.ts";
 import { admitInScript } from "../admit-command.ts";
@@ -45,7 +45,7 @@ const slab = { memory: new ArrayBuffer(SLAB_BYTES), used: 0 };
 /** A cache of encoded command names, keyed by their spelling in scripts. */
 const names = new Map<string, Buffer>();
 
-export class ScriptCommandRunner implements ScriptHost {
+export class ScriptCommandRunner implements ScriptCommandExecutor {
   readonly #client: RespClient;
   readonly #declared: DeclaredKeys;
   readonly #isReadOnly: boolean;
@@ -147,7 +147,7 @@ export class ScriptCommandRunner implements ScriptHost {
     }
     const { commandItemsMax: max = 0 } = client.server.engine;
     const excess =
-      args.length > max && tooManyItemsError(spec.name, countItems(spec, args.length), max);
+      args.length > max && findTooManyItemsError(spec.name, countItems(spec, args.length), max);
     if (excess) throw excess;
     admitInScript(client, command, this);
   }

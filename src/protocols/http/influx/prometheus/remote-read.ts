@@ -1,14 +1,17 @@
 /** Translates a read request of Prometheus to a SELECT, and its result to the response. */
 import { CronosError } from "../../../../base/errors.ts";
 import { encodeBytesField } from "../../../../base/protobuf.ts";
-import type { QueryEvent, ResultSeries } from "../../../../engine/series/results/query-result.ts";
+import type {
+  QueryResultItem,
+  ResultSeries,
+} from "../../../../engine/series/results/query-result.ts";
 import { quoteName, quoteString } from "../../../../influxql/quote.ts";
 import { MILLISECOND_NS } from "../../../../models/series/catalog/series-time.ts";
 import type { Label, LabelMatcher, RemoteReadQuery, Sample } from "./messages.ts";
 import { readRequestCodec, timeSeriesCodec } from "./messages.ts";
 import { encodeStaleMarker } from "./stale-marker.ts";
 import { labelOfTag, tagOfLabel } from "./label-tags.ts";
-import { compareNames } from "../../../../engine/series/state/statement-context.ts";
+import { compareNamesByUtf8 } from "../../../../engine/series/state/statement-context.ts";
 
 /** The maximum size of a response before compression. */
 const RESPONSE_BYTES_MAX = 100_000_000;
@@ -79,7 +82,7 @@ function conditionOn({ type, name, value }: LabelMatcher, literal: Literal): str
  * failed, or with TOO_LARGE. A series is encoded chunk by chunk, which works because protobuf
  * merges concatenated messages.
  */
-export async function encodeReadResponse(events: AsyncIterable<QueryEvent>): Promise<Buffer> {
+export async function encodeReadResponse(events: AsyncIterable<QueryResultItem>): Promise<Buffer> {
   const all: Buffer[] = [];
   let pieces: Buffer[] = [];
   let length = 0;
@@ -109,7 +112,7 @@ export async function encodeReadResponse(events: AsyncIterable<QueryEvent>): Pro
 function labelsOf({ tags }: ResultSeries): Label[] {
   return tags
     .flatMap(([key, value]) => (value === "" ? [] : [{ name: labelOfTag(key), value }]))
-    .toSorted((a, b) => compareNames(a.name, b.name));
+    .toSorted((a, b) => compareNamesByUtf8(a.name, b.name));
 }
 
 /**
