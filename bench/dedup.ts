@@ -15,7 +15,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { shardTimeMs } from "../src/base/ids.ts";
 import type { Key } from "../src/base/key.ts";
-import { dedupHash1, dedupHash2 } from "../src/models/events/dedup/dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "../src/models/events/dedup/dedup-hash.ts";
 import { DedupIndex } from "../src/models/events/dedup/dedup.ts";
 import type { Transaction } from "../src/shard/transaction.ts";
 import type { ReadView, Row } from "../src/store/base-tree.ts";
@@ -198,7 +198,7 @@ class Bench {
     const samples = Math.min(ids, SAMPLES);
     const took = nanoseconds(() => {
       for (let k = 0; k < samples; k++) {
-        const random = Math.floor((dedupHash1(0, k) / 2 ** 32) * ids);
+        const random = Math.floor((primaryDedupHash(0, k) / 2 ** 32) * ids);
         if (this.#has(isThere ? random : ids + random) !== isThere) this.#wrong++;
       }
     });
@@ -235,11 +235,11 @@ function nanoseconds(work: () => void): number {
 
 /** Hashes a numeric id. As with real ids, different ids can collide. */
 function hash1(id: number): number {
-  return dedupHash1(id % 3, Math.imul(id, 0x85ebca77));
+  return primaryDedupHash(id % 3, Math.imul(id, 0x85ebca77));
 }
 
 function hash2(id: number): number {
-  return dedupHash2(id % 5, Math.imul(id, 0x27d4eb2f) ^ (id >>> 7));
+  return secondaryDedupHash(id % 5, Math.imul(id, 0x27d4eb2f) ^ (id >>> 7));
 }
 
 /** Grows an index through the sizes, which must ascend. */

@@ -14,11 +14,14 @@ import { KEY_U48_MAX } from "../base/key.ts";
 import { varintSize, WIRE_TYPE_BYTES, writeVarint } from "../base/protobuf.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/events-api.ts";
 import { encodePublishOptions } from "../engine/events/publish-options.ts";
-import { EventEncoder, withAbsoluteTime } from "../models/events/messages/event-encoder.ts";
+import { EventEncoder, withAbsoluteDueTime } from "../models/events/messages/event-encoder.ts";
 import { eventErrorNumber } from "../models/events/messages/event-error.ts";
 import { EventList } from "../models/events/messages/event-list.ts";
 import { looksLikeSeconds } from "../models/events/messages/time-in-seconds.ts";
-import { canAddTrace, encodeTraceMetaEntries } from "../models/events/messages/trace-meta.ts";
+import {
+  canAddTraceContext,
+  encodeTraceMetaEntries,
+} from "../models/events/messages/trace-meta.ts";
 import { activeTraceFields } from "../ports/trace-context.ts";
 
 const eventTag = (1 << 3) | WIRE_TYPE_BYTES;
@@ -70,7 +73,7 @@ export function encodePublish(
 function addOrLeaveEmpty(given: AnyEventInput, now: number): void {
   const start = encoder.length;
   try {
-    const event = withAbsoluteTime(given, now);
+    const event = withAbsoluteDueTime(given, now);
     encoder.add(event);
     if (looksLikeSeconds(event.at, now)) encoder.length = start;
   } catch (thrown) {
@@ -82,7 +85,7 @@ function addOrLeaveEmpty(given: AnyEventInput, now: number): void {
 /** Appends the trace context to the last encoded event, which begins at `start`. */
 function addTraceAt(start: number, entries: Buffer): void {
   const event = encoder.bytes.subarray(start, encoder.length);
-  if (event.length > 0 && canAddTrace(event, entries)) encoder.addFields(entries);
+  if (event.length > 0 && canAddTraceContext(event, entries)) encoder.addFields(entries);
 }
 
 /** Returns a valid event's `meta` plus the trace context that encodePublish() would add. */
@@ -93,7 +96,7 @@ export function metaWithTraceContext(event: AnyEventInput): AnyEventInput["meta"
   const { topic, id, payload, meta = {}, priority = 0 } = event;
   // The server computes the due time of a delayed event, so assume the longest possible encoding.
   encoder.add({ topic, id, payload, meta, priority, at: KEY_U48_MAX });
-  const isTaken = canAddTrace(
+  const isTaken = canAddTraceContext(
     encoder.bytes.subarray(0, encoder.length),
     encodeTraceMetaEntries(trace),
   );

@@ -10,7 +10,7 @@ import type { InProgressDelivery } from "../engine/events/event-source.ts";
 import type { NackOptions } from "../engine/events/events-api.ts";
 import { ackOutcome, nackOutcome } from "../engine/events/nack-options.ts";
 import type { AckOptions } from "../engine/events/results-api.ts";
-import { STACK_BYTES_MAX } from "../models/events/groups/retry.ts";
+import { STACK_TRACE_BYTES_MAX } from "../models/events/groups/retry.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
@@ -147,7 +147,7 @@ export class RemoteEventDelivery implements InProgressDelivery {
     const { delayMs, isFinal } = nackOutcome(error, options);
     // Truncate the stack to the size that the server stores, so that it cannot make the request too
     // large.
-    const stack = options.stack?.slice(0, STACK_BYTES_MAX);
+    const stack = options.stack?.slice(0, STACK_TRACE_BYTES_MAX);
     const delay = delayMs === undefined ? {} : { delayMs };
     const final = isFinal === true ? { isFinal } : {};
     await this.#answer({ isAck: false, error, ...(stack ? { stack } : {}), ...delay, ...final });

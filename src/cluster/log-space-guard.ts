@@ -15,7 +15,7 @@ import { logIndex } from "../base/ids.ts";
 import { loadRecordSequenceMapFromTail } from "../log/jetstream/fenced-runs.ts";
 import { appendRefusedError } from "../log/jetstream/publish-outcome.ts";
 import type { PublishOutcome, ShardStream } from "../log/jetstream/shard-stream.ts";
-import { readTail } from "../log/jetstream/stream-tail.ts";
+import { readStreamTail } from "../log/jetstream/stream-tail.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { BrokerStorageMonitor } from "./broker-space.ts";
@@ -218,7 +218,7 @@ export class LogSpaceGuard {
     const log = this.#parts.log();
     if (log !== undefined) return log.trim(logIndex(before));
     // Full servers reject lease claims, so there may be no leader. Purge the stream directly.
-    const tail = await readTail(stream, clock);
+    const tail = await readStreamTail(stream, clock);
     const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
     if (runs === undefined || tail.head === undefined) return undefined;
     const first = logIndex(Math.min(before, tail.head.record.index));

@@ -20,7 +20,7 @@ import { loadRecordSequenceMapFromTail } from "../log/jetstream/fenced-runs.ts";
 import { openJetstreamLog } from "../log/jetstream/jetstream-log.ts";
 import { decodeRecordMessage } from "../log/jetstream/message.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
-import { endOfLog, readTail } from "../log/jetstream/stream-tail.ts";
+import { lastRecordIndexAndCrc, readStreamTail } from "../log/jetstream/stream-tail.ts";
 import type { RecordIndexAndCrc } from "../log/jetstream/stream-tail.ts";
 import type { Log, LogRecord } from "../log/log.ts";
 import type { SegmentLog } from "../log/segments/segment-log.ts";
@@ -147,9 +147,9 @@ async function logStartPosition(own: SegmentLog): Promise<RecordIndexAndCrc> {
  * different log.
  */
 async function isMoved({ own, stream, clock }: MoveLogOptions): Promise<boolean> {
-  const tail = await readTail(stream, clock);
+  const tail = await readStreamTail(stream, clock);
   if (tail.head === undefined) return false;
-  const end = endOfLog(tail);
+  const end = lastRecordIndexAndCrc(tail);
   const next = logIndex(Math.min(end.index, own.head) + 1);
   if (end.index > own.head) {
     const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);

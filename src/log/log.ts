@@ -34,7 +34,7 @@ export interface LogRecord {
  * A record to append. Its body is the concatenated chunks, which must not change until the append
  * settles.
  */
-export interface LogAppend {
+export interface LogRecordToAppend {
   readonly index: LogIndex;
   readonly time: number;
   readonly epoch: Epoch;
@@ -73,7 +73,7 @@ export interface Log {
    * Appends one record; `index` must be the one after the last append. Resolves when it is durable
    * (in fsync-mode periodic: when it is written). Rejects with DISK_FULL, IO, FENCED, UNAVAILABLE.
    */
-  append(record: LogAppend): Promise<void>;
+  append(record: LogRecordToAppend): Promise<void>;
   /**
    * Resolves when every record up to the head would survive a power loss. In fsync-mode periodic an
    * append does not promise that, so call this before writing data that must not get ahead of the

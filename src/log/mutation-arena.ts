@@ -12,7 +12,7 @@
 import { assert } from "../base/assert.ts";
 import { bufferView } from "../base/buffer-view.ts";
 import type { Key } from "../base/key.ts";
-import { mutationOps } from "./mutation-codec.ts";
+import { mutationOpcodes } from "./mutation-codec.ts";
 
 /** A saved position in the arena, for rewind(). */
 export interface ArenaSavepoint {
@@ -30,7 +30,7 @@ const chunkBytesMax = 1024 * 1024;
 /** Up to this length a loop writes a latin1 string faster than the call into native code. */
 const shortKeyLengthMax = 40;
 /** Bytes of a mutation beside its key and value: the op and two varints of up to 5 bytes. */
-export const mutationOverheadMax = 11;
+export const MUTATION_OVERHEAD_BYTES_MAX = 11;
 
 /**
  * A shared empty value. Most index entries have no value, and a view for each would double their
@@ -85,7 +85,7 @@ export class MutationArena {
 
   /** Adds a put of `length` bytes and returns them, to be filled before the batch is sealed. */
   reserve(key: Key, length: number): Buffer {
-    this.#open(mutationOps.put, key.length + length);
+    this.#open(mutationOpcodes.put, key.length + length);
     this.#writeKey(key);
     this.#writeVarint(length);
     const start = this.#at;
@@ -94,17 +94,17 @@ export class MutationArena {
   }
 
   delete(key: Key): void {
-    this.#open(mutationOps.delete, key.length);
+    this.#open(mutationOpcodes.delete, key.length);
     this.#writeKey(key);
   }
 
   /** Adds a deletion of start <= key < end (no end: to the last key). */
   deleteRange(start: Key, end: Key | undefined): void {
     if (end === undefined) {
-      this.#open(mutationOps.deleteToLast, start.length);
+      this.#open(mutationOpcodes.deleteToLast, start.length);
       this.#writeKey(start);
     } else {
-      this.#open(mutationOps.deleteRange, start.length + end.length);
+      this.#open(mutationOpcodes.deleteRange, start.length + end.length);
       this.#writeKey(start);
       this.#writeKey(end);
     }
@@ -132,7 +132,7 @@ export class MutationArena {
     this.#mutationCount = mark.mutationCount;
   }
 
-  /** Returns the encoded mutations, in order: the chunks of a LogAppend. */
+  /** Returns the encoded mutations, in order: the chunks of a LogRecordToAppend. */
   chunks(): Uint8Array[] {
     const chunks: Uint8Array[] = [];
     for (const { buffer, start, end } of this.#full) {
@@ -150,7 +150,8 @@ export class MutationArena {
 
   #open(op: number, bytes: number): void {
     assert(!this.#isSealed, "A sealed batch cannot be written to");
-    if (this.#at + bytes + mutationOverheadMax > this.#current.length) this.#addChunk(bytes);
+    if (this.#at + bytes + MUTATION_OVERHEAD_BYTES_MAX > this.#current.length)
+      this.#addChunk(bytes);
     this.#current[this.#at++] = op;
     this.#mutationCount++;
   }
@@ -161,7 +162,7 @@ export class MutationArena {
     this.#full.push({ buffer: this.#current, start: this.#start, end: this.#at });
     this.#fullBytes += this.#at - this.#start;
     const regular = Math.min(chunkBytesMax, 2 * this.#current.length);
-    this.#current = Buffer.allocUnsafeSlow(Math.max(regular, bytes + mutationOverheadMax));
+    this.#current = Buffer.allocUnsafeSlow(Math.max(regular, bytes + MUTATION_OVERHEAD_BYTES_MAX));
     this.#memory = this.#current.buffer;
     this.#start = 0;
     this.#at = 0;

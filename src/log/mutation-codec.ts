@@ -17,7 +17,7 @@ import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 
 /** The first byte of a mutation. New ones may be added; the old ones keep their meaning. */
-export const mutationOps = {
+export const mutationOpcodes = {
   put: 1,
   delete: 2,
   deleteRange: 3,
@@ -35,20 +35,20 @@ export interface MutationVisitor {
 
 /** Calls `visitor` for each mutation of `body`; throws CORRUPTION at the first malformed one. */
 export function decodeMutations(body: Uint8Array, visitor: MutationVisitor): void {
-  const reader = new Reader(body);
+  const reader = new MutationReader(body);
   while (!reader.isAtEnd) {
     const op = reader.byte();
     switch (op) {
-      case mutationOps.put:
+      case mutationOpcodes.put:
         visitor.put(reader.key(), reader.bytes());
         break;
-      case mutationOps.delete:
+      case mutationOpcodes.delete:
         visitor.delete(reader.key());
         break;
-      case mutationOps.deleteRange:
+      case mutationOpcodes.deleteRange:
         visitor.deleteRange(reader.key(), reader.key());
         break;
-      case mutationOps.deleteToLast:
+      case mutationOpcodes.deleteToLast:
         visitor.deleteRange(reader.key(), undefined);
         break;
       default:
@@ -57,7 +57,7 @@ export function decodeMutations(body: Uint8Array, visitor: MutationVisitor): voi
   }
 }
 
-class Reader {
+class MutationReader {
   readonly #bytes: Buffer;
   #at = 0;
 
@@ -77,12 +77,12 @@ class Reader {
   }
 
   key(): Key {
-    const start = this.#take();
+    const start = this.#skipField();
     return this.#bytes.toString("latin1", start, this.#at);
   }
 
   bytes(): Buffer {
-    const start = this.#take();
+    const start = this.#skipField();
     return this.#bytes.subarray(start, this.#at);
   }
 
@@ -95,7 +95,7 @@ class Reader {
   }
 
   /** Skips a length-prefixed field and returns the offset of its contents. */
-  #take(): number {
+  #skipField(): number {
     const length = this.#varint();
     const start = this.#at;
     if (length > this.#bytes.length - start) {

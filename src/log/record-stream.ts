@@ -1,6 +1,6 @@
 /** Decodes records from a byte stream with arbitrary chunk boundaries, and verifies their chain. */
 import { CronosError } from "../base/errors.ts";
-import { describeChainMismatch, decodeRecord, recordHeaderBytes } from "./record.ts";
+import { describeRecordChainMismatch, decodeRecord, recordHeaderBytes } from "./record.ts";
 import type { DecodedRecord } from "./record.ts";
 
 export class RecordStreamDecoder {
@@ -40,7 +40,7 @@ export class RecordStreamDecoder {
       if (decoded.kind !== "record") {
         throw this.#damaged(decoded.kind === "bad" ? decoded.problem : "there are only zeros");
       }
-      const problem = describeChainMismatch(decoded, this.#previous);
+      const problem = describeRecordChainMismatch(decoded, this.#previous);
       if (problem !== undefined) throw this.#damaged(problem);
       this.#previous = { index: decoded.record.index, crc: decoded.crc };
       at += decoded.byteLength;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { epoch, logIndex } from "../base/ids.ts";
 import {
-  describeChainMismatch,
+  describeRecordChainMismatch,
   decodeRecord,
   encodeRecordHeader,
   recordHeaderBytes,
@@ -91,17 +91,17 @@ test("decodeRecord() distinguishes truncated, blank and corrupt input", () => {
   assert.equal(decodeRecord(bytes, 0, 99).kind, "bad");
 });
 
-test("describeChainMismatch() refuses a gap and a fork", () => {
+test("describeRecordChainMismatch() refuses a gap and a fork", () => {
   const first = encode(1, ["first"]);
   const second = decodeRecord(encode(2, ["second"], first.crc).bytes, 0, bodyBytesMax);
   assert.equal(second.kind, "record");
-  assert.equal(describeChainMismatch(second, { index: 1, crc: first.crc }), undefined);
+  assert.equal(describeRecordChainMismatch(second, { index: 1, crc: first.crc }), undefined);
   assert.match(
-    describeChainMismatch(second, { index: 2, crc: first.crc }) ?? "",
+    describeRecordChainMismatch(second, { index: 2, crc: first.crc }) ?? "",
     /index is 2, after/,
   );
   assert.match(
-    describeChainMismatch(second, { index: 1, crc: 5 }) ?? "",
+    describeRecordChainMismatch(second, { index: 1, crc: 5 }) ?? "",
     /but record 1 is 00000005/,
   );
 });

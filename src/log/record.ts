@@ -18,7 +18,7 @@
 import { crc32 } from "node:zlib";
 import { assert } from "../base/assert.ts";
 import { epoch, logIndex } from "../base/ids.ts";
-import type { LogAppend, LogRecord } from "./log.ts";
+import type { LogRecordToAppend, LogRecord } from "./log.ts";
 
 export const recordHeaderBytes = 32;
 
@@ -43,7 +43,7 @@ export type RecordDecodeResult =
   | { readonly kind: "bad"; readonly problem: string };
 
 /** The header of a record as it is written in front of the record's chunks. */
-export interface EncodedHeader {
+export interface EncodedRecordHeader {
   readonly bytes: Buffer;
   /** The record's crc32, which the next record stores in its `chain` field. */
   readonly crc: number;
@@ -57,7 +57,7 @@ export function chunksByteLength(chunks: readonly Uint8Array[]): number {
 }
 
 /** Creates the header of `record`; `chain` is the crc of the record before (0 for record 1). */
-export function encodeRecordHeader(record: LogAppend, chain: number): EncodedHeader {
+export function encodeRecordHeader(record: LogRecordToAppend, chain: number): EncodedRecordHeader {
   const bytes = Buffer.allocUnsafe(recordHeaderBytes);
   bytes.writeUInt32LE(chunksByteLength(record.chunks), 4);
   writeU64(bytes, record.index, 8);
@@ -76,7 +76,7 @@ export function encodeRecordHeader(record: LogAppend, chain: number): EncodedHea
 /**
  * Reads the record at `offset` of `bytes` and verifies its checksum. The body is a view of `bytes`.
  * Whether index and chain follow the record before is for the caller to check
- * (describeChainMismatch).
+ * (describeRecordChainMismatch).
  */
 export function decodeRecord(
   bytes: Buffer,
@@ -104,13 +104,13 @@ export function decodeRecord(
  * Returns the encoded header and body without copying. They are adjacent in the buffer that was
  * decoded.
  */
-export function encodedRecordView({ record, byteLength }: DecodedRecord): Buffer {
+export function encodedBytesOfRecord({ record, byteLength }: DecodedRecord): Buffer {
   const { buffer, byteOffset } = record.body;
   return Buffer.from(buffer, byteOffset - recordHeaderBytes, byteLength);
 }
 
 /** Returns the reason why a record cannot follow `previous`, or undefined if it can. */
-export function describeChainMismatch(
+export function describeRecordChainMismatch(
   decoded: DecodedRecord,
   previous: { readonly index: number; readonly crc: number },
 ): string | undefined {

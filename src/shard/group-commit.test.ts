@@ -11,7 +11,7 @@ import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
-import type { LogAppend } from "../log/log.ts";
+import type { LogRecordToAppend } from "../log/log.ts";
 import { MemoryLog } from "../log/memory/memory-log.ts";
 
 const MiB = 1024 * 1024;
@@ -38,7 +38,7 @@ class ManualLog extends MemoryLog {
   readonly indexes: number[] = [];
   #head = 0;
 
-  override append({ index }: LogAppend): Promise<void> {
+  override append({ index }: LogRecordToAppend): Promise<void> {
     this.indexes.push(index);
     return new Promise((resolve, reject) => {
       this.appends.push({

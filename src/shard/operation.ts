@@ -10,7 +10,7 @@ import { assert, AssertionError } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
-import { mutationOverheadMax } from "../log/mutation-arena.ts";
+import { MUTATION_OVERHEAD_BYTES_MAX } from "../log/mutation-arena.ts";
 import type { ArenaSavepoint, MutationArena } from "../log/mutation-arena.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
@@ -224,7 +224,7 @@ export class Operation implements Transaction {
    */
   #writing(bytes: number): MutationArena {
     const arena = this.#running();
-    const after = arena.byteLength - this.#startBytes + bytes + mutationOverheadMax;
+    const after = arena.byteLength - this.#startBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     // The negation also rejects NaN, from a value without a length, which would corrupt the batch.
     if (!(after <= this.#bytesMax)) throw invalidWriteError(after, this.#bytesMax);
     return arena;

@@ -1,6 +1,6 @@
 /** Tracks and limits the memory of an interactive transaction and the size of its commit. */
 import { CronosError } from "../base/errors.ts";
-import { mutationOverheadMax } from "../log/mutation-arena.ts";
+import { MUTATION_OVERHEAD_BYTES_MAX } from "../log/mutation-arena.ts";
 import { invalidWriteError } from "./operation.ts";
 
 /** The memory overhead that is counted for each write, in addition to its key and value. */
@@ -42,7 +42,7 @@ export class TransactionSize {
    * transaction can continue without it.
    */
   addWrite(bytes: number, heldBytes = 0): void {
-    const writtenBytes = this.#writtenBytes + bytes + mutationOverheadMax;
+    const writtenBytes = this.#writtenBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     const { writtenBytesMax } = this.#limits;
     if (!(writtenBytes <= writtenBytesMax)) throw invalidWriteError(writtenBytes, writtenBytesMax);
     this.#writtenBytes = writtenBytes;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { EventList } from "../../src/models/events/messages/event-list.ts";
-import { FieldReader } from "../../src/models/events/messages/field-reader.ts";
+import { ProtobufFieldReader } from "../../src/models/events/messages/field-reader.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { rounds } from "../support/torture.ts";
@@ -56,8 +56,8 @@ test("a protobuf library reads what EventList.encodeAll() writes", () => {
   );
 });
 
-test("FieldReader reads every 64-bit varint", () => {
-  const reader = new FieldReader();
+test("ProtobufFieldReader reads every 64-bit varint", () => {
+  const reader = new ProtobufFieldReader();
   fc.assert(
     fc.property(int64, (value) => {
       const bytes = [0x08];

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
-import type { Log, LogAppend, LogRecord } from "../../src/log/log.ts";
+import type { Log, LogRecordToAppend, LogRecord } from "../../src/log/log.ts";
 
 /** A log under test, with hooks for restarting it and injecting faults. */
 export interface LogHarness {
@@ -355,7 +355,7 @@ export function makeRecord(
     time: recordTimeFor(index),
     epoch: 3,
   },
-): LogAppend {
+): LogRecordToAppend {
   return {
     index: logIndex(index),
     time: more.time,

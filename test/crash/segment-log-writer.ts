@@ -3,7 +3,7 @@
  * killed, and prints the index of each acknowledged record. A record's body repeats its index.
  */
 import { epoch, logIndex } from "../../src/base/ids.ts";
-import type { LogAppend } from "../../src/log/log.ts";
+import type { LogRecordToAppend } from "../../src/log/log.ts";
 import type { FsyncMode } from "../../src/log/segments/segment-appender.ts";
 import { openSegmentLog } from "../../src/log/segments/segment-log.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -29,7 +29,7 @@ if (program === import.meta.filename && directory !== undefined && fsyncMode !==
   const keepWriting = async () => {
     for (;;) {
       const index = next++;
-      const record: LogAppend = {
+      const record: LogRecordToAppend = {
         index: logIndex(index),
         time: index,
         epoch: epoch(1),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import {
   CRON_CHARACTERS_MAX,
-  PREVIEW_COUNT_MAX,
+  CRON_PREVIEW_INSTANTS_MAX,
   checkCronRule,
 } from "../../src/models/events/schedules/cron.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
@@ -30,5 +30,7 @@ test("the expressions that docs/guides/schedules.md calls invalid are rejected",
 
 test("docs/guides/schedules.md states the limits", () => {
   assert.ok(page.includes(`| cron expression | ${CRON_CHARACTERS_MAX} characters |`));
-  assert.ok(page.includes(`| times per preview | ${PREVIEW_COUNT_MAX.toLocaleString("en")} |`));
+  assert.ok(
+    page.includes(`| times per preview | ${CRON_PREVIEW_INSTANTS_MAX.toLocaleString("en")} |`),
+  );
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { StoredEvent } from "../../src/engine/events/events-api.ts";
-import { eventResponseBytes } from "../../src/models/events/topics/page-size.ts";
+import { estimateEventResponseBytes } from "../../src/models/events/topics/page-size.ts";
 import { eventMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import type { GrpcCaller } from "../support/grpc-caller.ts";
@@ -67,7 +67,7 @@ test("ListSchedules is paginated on request", async (t) => {
   await assert.rejects(other, /Page token must be/);
 });
 
-test("eventResponseBytes() never underestimates the size of an event in a response", () => {
+test("estimateEventResponseBytes() never underestimates the size of an event in a response", () => {
   const { serialize } = messageCodecByName("ListPendingResponse");
   const text = fc.string({ maxLength: 200 });
   const number = fc.nat({ max: 2 ** 48 - 1 });
@@ -84,7 +84,7 @@ test("eventResponseBytes() never underestimates the size of an event in a respon
   fc.assert(
     fc.property(event, (listed: StoredEvent) => {
       const answer = serialize({ events: [eventMessage(listed)], next_page_token: "" });
-      assert.ok(answer.length <= eventResponseBytes(listed), `${answer.length} bytes`);
+      assert.ok(answer.length <= estimateEventResponseBytes(listed), `${answer.length} bytes`);
     }),
   );
 });

@@ -1,6 +1,6 @@
 /** Helpers that build segments of the deduplication index in a RowStore and search them. */
 import assert from "node:assert/strict";
-import { dedupHash1, dedupHash2 } from "../../src/models/events/dedup/dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "../../src/models/events/dedup/dedup-hash.ts";
 import type { DedupEntrySource } from "../../src/models/events/dedup/dedup-segment-writer.ts";
 import { DedupSegmentWriter } from "../../src/models/events/dedup/dedup-segment-writer.ts";
 import type { DedupSegment } from "../../src/models/events/dedup/dedup-segment.ts";
@@ -18,7 +18,7 @@ export interface DedupEntry {
 export function hashedEntries(first: number, count: number): DedupEntry[] {
   return Array.from({ length: count }, (_, k) => {
     const offset = first + k;
-    return { hash1: dedupHash1(1, offset), hash2: dedupHash2(1, offset), offset };
+    return { hash1: primaryDedupHash(1, offset), hash2: secondaryDedupHash(1, offset), offset };
   });
 }
 

@@ -6,9 +6,9 @@ import { bson, documentOf, encodeObject, toPlain } from "./documents-fixture.ts"
 import { must } from "../../src/base/assert.ts";
 import { readDocument } from "../../src/bson/read.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
-import { compiledBucketOf } from "../../src/models/documents/bucket-rules.ts";
+import { compiledRulesOfBucket } from "../../src/models/documents/bucket-rules.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
-import { vectorIndexRequest } from "../../src/models/documents/vector/vector-index.ts";
+import { toGenericIndexDefinition } from "../../src/models/documents/vector/vector-index.ts";
 import { skipYieldPoints } from "../../src/mql/steps.ts";
 import type { Steps } from "../../src/mql/steps.ts";
 import { splitFind } from "../../src/mql/divided/split-find.ts";
@@ -37,7 +37,7 @@ export async function dividedQueryChecker(t: TestContext) {
     const own = rows.filter((_, at) => bucket === "whole" || bucket === parts[at % 3]);
     await documents.createIndexes(session.context, bucket, [
       ...indexes,
-      vectorIndexRequest(vector),
+      toGenericIndexDefinition(vector),
     ]);
     await documents.insert(session.context, { bucket, documents: own.map(encodeObject) });
   }
@@ -52,7 +52,7 @@ export async function dividedQueryChecker(t: TestContext) {
     return found;
   };
   const whole = must(new BucketCatalog().find(engine.shardParts.shard.tip, 0, "whole"));
-  const context = { now: 0, searchIndexes: compiledBucketOf(whole).searchIndexes };
+  const context = { now: 0, searchIndexes: compiledRulesOfBucket(whole).searchIndexes };
   /** Checks one query and returns the number of documents that the parts sent for merging. */
   return async (given: object): Promise<number> => {
     const request = Array.isArray(given)

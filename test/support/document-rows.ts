@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { asBuffer } from "../../src/base/as-buffer.ts";
 import type { Key } from "../../src/base/key.ts";
 import { keyToBytes, encodeKeyU8 } from "../../src/base/key.ts";
-import { compiledBucketOf } from "../../src/models/documents/bucket-rules.ts";
-import { idKeyOf } from "../../src/models/documents/bucket-writer.ts";
+import { compiledRulesOfBucket } from "../../src/models/documents/bucket-rules.ts";
+import { documentIdKey } from "../../src/models/documents/bucket-writer.ts";
 import type { Bucket } from "../../src/models/documents/bucket.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { readBucketTotals } from "../../src/models/documents/bucket-totals.ts";
 import {
   documentRowPrefix,
-  documentsPrefix,
+  documentModelKeyPrefix,
   indexEntryPrefix,
   encodeIndexEntryValue,
   bucketTotalsKey,
@@ -25,7 +25,7 @@ import type { ReadView } from "../../src/store/base-tree.ts";
 export function checkDocumentRows(view: ReadView): void {
   const expected = new Map<Key, string>();
   for (const bucket of new BucketCatalog().list(view)) expectRows(view, bucket, expected);
-  const kinds = [2, 3, 4, 8, 14, 15].map((kind) => documentsPrefix + encodeKeyU8(kind));
+  const kinds = [2, 3, 4, 8, 14, 15].map((kind) => documentModelKeyPrefix + encodeKeyU8(kind));
   const found = new Map<Key, string>();
   for (const kind of kinds) {
     const { start, end } = rowRangeOfPrefix(kind);
@@ -39,12 +39,12 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
   const figures = { documents: 0, bytes: 0 };
   for (const [row, value] of view.range(start, end)) {
     const document = asBuffer(value);
-    const idKey = idKeyOf(document);
+    const idKey = documentIdKey(document);
     assert.equal(row, start + idKey);
     expected.set(row, hex(value));
     figures.documents++;
     figures.bytes += document.length;
-    for (const rules of compiledBucketOf(bucket).withEntries) {
+    for (const rules of compiledRulesOfBucket(bucket).withEntries) {
       const { keys, multikey } = rules.keysOf(document);
       for (const key of keys) {
         expected.set(

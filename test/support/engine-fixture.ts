@@ -18,7 +18,7 @@ import type { NamespaceEventsApi } from "../../src/engine/events/events-service.
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
-import type { Log, LogAppend, LogRecord, LogStats } from "../../src/log/log.ts";
+import type { Log, LogRecordToAppend, LogRecord, LogStats } from "../../src/log/log.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -307,7 +307,7 @@ class ProcessLog implements Log {
     return this.#log.headEpoch;
   }
 
-  async append(record: LogAppend): Promise<void> {
+  async append(record: LogRecordToAppend): Promise<void> {
     if (this.#isCut) return new Promise(() => {});
     this.inFlight++;
     await this.#log.append(record).finally(() => this.inFlight--);

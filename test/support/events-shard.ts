@@ -3,7 +3,7 @@ import { epoch } from "../../src/base/ids.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import type { EventFields } from "../../src/models/events/messages/event-encoder.ts";
 import { EventsModel } from "../../src/models/events/events-model.ts";
-import type { EventsListener } from "../../src/models/events/topics/listener.ts";
+import type { EventMetricsListener } from "../../src/models/events/topics/listener.ts";
 import type { TopicSettings } from "../../src/models/events/topics/topic.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -12,7 +12,7 @@ import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 
 const nothing = (): void => {};
 
-const silent: EventsListener = {
+const silent: EventMetricsListener = {
   delivered: nothing,
   acknowledged: nothing,
   failed: nothing,

@@ -7,7 +7,7 @@ import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../../src/log/jetstream/shard-stream.ts";
 import { StreamFollower } from "../../src/log/jetstream/stream-follower.ts";
-import { readTail } from "../../src/log/jetstream/stream-tail.ts";
+import { readStreamTail } from "../../src/log/jetstream/stream-tail.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { Follower } from "../../src/shard/follower.ts";
@@ -29,7 +29,7 @@ export async function hashNodeRows(
       shard: "0",
       replicas: 3,
     });
-    const { head } = await readTail(stream, new RealClock());
+    const { head } = await readStreamTail(stream, new RealClock());
     const index = head?.record.index ?? 0;
     return await Promise.all(directories.map((directory) => rowsAt(index, directory, stream)));
   } finally {

@@ -5,8 +5,8 @@
 import { encodeKeyU48 } from "../../src/base/key.ts";
 import { shardTimeMs } from "../../src/base/ids.ts";
 import {
-  Block,
-  blockSize,
+  EventBlock,
+  encodedBlockBytes,
   groupByDueTime,
   writeBlock,
 } from "../../src/models/events/topics/block.ts";
@@ -36,7 +36,7 @@ export class PartitionFixture {
     const list = this.#list;
     const size = list.end[dues.length - 1] as number;
     const sameDue = dues.every((due) => due === dues[0]);
-    const total = blockSize(dues.length, sameDue, size);
+    const total = encodedBlockBytes(dues.length, sameDue, size);
     this.store.run((tx) => {
       const source = {
         bytes: list.bytes,
@@ -98,10 +98,10 @@ export class PartitionFixture {
     this.partition = this.#open();
   }
 
-  blocks(): readonly Block[] {
+  blocks(): readonly EventBlock[] {
     const { blocksPrefix, blocksEnd } = this.partition;
     const rows = this.store.range(blocksPrefix, blocksEnd);
-    return rows.map(([key, row]) => new Block(row, blockKeyOffset(key)));
+    return rows.map(([key, row]) => new EventBlock(row, blockKeyOffset(key)));
   }
 
   /** Returns the offsets of the stored events. */

@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
-import { conditionsOf } from "../../src/models/documents/plan/conditions.ts";
-import type { Conditions } from "../../src/models/documents/plan/conditions.ts";
+import { collectFilterConditions } from "../../src/models/documents/plan/conditions.ts";
+import type { FilterConditions } from "../../src/models/documents/plan/conditions.ts";
 import { parseFilter } from "../../src/mql/filter/parse-filter.ts";
 import { documentsDatabase } from "./documents-database.ts";
 import { drainCursor, documentOf } from "./documents-fixture.ts";
 
 type Plain = Readonly<Record<string, unknown>>;
 
-export function filterConditions(filter: Plain): Conditions {
-  return conditionsOf(parseFilter(documentOf(filter)), { context: { now: 0 } });
+export function filterConditions(filter: Plain): FilterConditions {
+  return collectFilterConditions(parseFilter(documentOf(filter)), { context: { now: 0 } });
 }
 
 export async function openPlannerFixture(

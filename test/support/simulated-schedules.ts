@@ -8,7 +8,7 @@ import { scheduleKey } from "../../src/models/events/topics/rows.ts";
 import { ScheduleRunner } from "../../src/models/events/schedules/schedule-runner.ts";
 import type {
   OccurrenceEvent,
-  OccurrencesOutcome,
+  OccurrencePublishOutcome,
   Schedule,
   ScheduleInput,
 } from "../../src/models/events/schedules/schedule.ts";
@@ -139,7 +139,7 @@ export class SimulatedSchedules {
     return result;
   }
 
-  #publish(tx: Transaction, events: readonly OccurrenceEvent[]): OccurrencesOutcome {
+  #publish(tx: Transaction, events: readonly OccurrenceEvent[]): OccurrencePublishOutcome {
     if (this.failure !== undefined) throw this.failure;
     let published = 0;
     for (const { id, payload } of events) {

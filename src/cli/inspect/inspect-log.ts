@@ -5,9 +5,9 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
-import { describeMissingLogEnd, readLogEnd } from "../../log/segments/log-end.ts";
+import { describeMissingLogEnd, readLogEndIndex } from "../../log/segments/log-end.ts";
 import { verifySegments } from "../../log/segments/verify-segments.ts";
-import type { SegmentReport } from "../../log/segments/verify-segments.ts";
+import type { SegmentVerificationReport } from "../../log/segments/verify-segments.ts";
 import type { Disk } from "../../ports/disk.ts";
 
 export interface SegmentMutationStats {
@@ -19,7 +19,7 @@ export interface SegmentMutationStats {
   lastTime: number;
 }
 
-export type InspectedSegment = SegmentReport & Readonly<SegmentMutationStats>;
+export type InspectedSegment = SegmentVerificationReport & Readonly<SegmentMutationStats>;
 
 export interface LogReport {
   readonly directory: string;
@@ -49,7 +49,7 @@ export async function inspectLog(disk: Disk, directory: string): Promise<LogRepo
     contents = emptyContents();
   }
   const lastIndex = segments.at(-1)?.lastIndex ?? 0;
-  const missing = describeMissingLogEnd(await readLogEnd(disk, directory), {
+  const missing = describeMissingLogEnd(await readLogEndIndex(disk, directory), {
     directory,
     file: segments.at(-1)?.file ?? directory,
     index: lastIndex,

@@ -11,12 +11,16 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
 import { storedShardCount } from "../../engine/layout/rows.ts";
 import { checkShardsExist } from "../../engine/open/shard-directories.ts";
-import { BucketWriter, documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
+import {
+  BucketWriter,
+  readDocumentByIdKey,
+  documentIdKey,
+} from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { BucketCatalog, BUCKET_NAME_BYTES_MAX, newUuid } from "../../models/documents/catalog.ts";
 import { bucketsDividedByNonIdKey } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
-import { isMovable } from "../../models/documents/placement-rules.ts";
+import { canBucketChangeShards } from "../../models/documents/placement-rules.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -87,7 +91,7 @@ class DuplicatesRepair {
 
   async #quarantine({ namespace, bucket, idKey, id }: DuplicateId, from: number): Promise<string> {
     const source = this.#shard(from);
-    const document = Buffer.from(must(documentAt(source.tip, bucket.id, idKey)));
+    const document = Buffer.from(must(readDocumentByIdKey(source.tip, bucket.id, idKey)));
     const aside = await this.#shard(META_SHARD).execute((tx) =>
       this.#storeCopy(tx, bucket, document),
     );
@@ -112,7 +116,7 @@ class DuplicatesRepair {
         this.#catalog.find(tx, namespaceId, name) ??
         this.#catalog.create(tx, { namespaceId, name, uuid: newUuid(this.#parts.random) });
       if (!canKeepCopies(bucket)) continue;
-      const present = documentAt(tx, bucket.id, idKeyOf(document));
+      const present = readDocumentByIdKey(tx, bucket.id, documentIdKey(document));
       if (present?.equals(document) === true) return name;
       if (present !== undefined) continue;
       const writer = this.#writerOf(tx, bucket);
@@ -144,7 +148,7 @@ function duplicatesBucketName({ name, id }: Bucket, number: number): string {
  * of this name with options that would drop documents.
  */
 function canKeepCopies(bucket: Bucket): boolean {
-  const isPlain = isMovable(bucket) && bucket.indexes.length === 0;
+  const isPlain = canBucketChangeShards(bucket) && bucket.indexes.length === 0;
   return isPlain && !bucket.isRemoved && isOnlyOnShard(bucket, META_SHARD);
 }
 

@@ -6,8 +6,8 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { CompiledIndex } from "../../models/documents/bucket-rules.ts";
-import { idKeyOf } from "../../models/documents/bucket-writer.ts";
+import { CompiledIndexRules } from "../../models/documents/bucket-rules.ts";
+import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import { indexFieldsOf } from "../../models/documents/bucket.ts";
 import { duplicateKeyError } from "../../models/documents/duplicate-key.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
@@ -31,7 +31,7 @@ export interface DocumentConstraintOptions {
 }
 
 interface UniqueIndex {
-  readonly rules: CompiledIndex;
+  readonly rules: CompiledIndexRules;
   readonly keys: Set<Key>;
   readonly isLater: boolean;
 }
@@ -119,11 +119,11 @@ export class DocumentConstraintChecker {
   #add(document: Buffer, isStored: boolean): string | undefined {
     if (this.#uncheckedReason !== undefined || this.#unique.length === 0) return undefined;
     // Skip a document whose _id was already seen, because the caller handles duplicate ids.
-    if (this.#ids.has(idKeyOf(document))) return undefined;
+    if (this.#ids.has(documentIdKey(document))) return undefined;
     const found = this.#unique.map((index) => ({ index, ...this.#keysIn(index, document) }));
     const refusal = found.find(({ index, fault }) => fault !== undefined && !index.isLater);
     if (refusal !== undefined && !isStored) return refusal.fault;
-    this.#ids.add(idKeyOf(document));
+    this.#ids.add(documentIdKey(document));
     for (const { index, keys, fault } of found) {
       const { name } = index.rules.index;
       if (index.isLater && fault !== undefined && !this.#indexFaults.has(name)) {
@@ -163,7 +163,7 @@ function uniqueIndex(spec: BsonDocument, isLater: boolean): UniqueIndex[] {
   const key = subdocumentOf(spec, "key");
   const optional = (name: string) => (spec.has(name) ? subdocumentOf(spec, name) : undefined);
   try {
-    const rules = new CompiledIndex({
+    const rules = new CompiledIndexRules({
       id: 0,
       name: String(spec.get("name")),
       key,

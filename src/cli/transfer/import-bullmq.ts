@@ -13,7 +13,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import {
-  ID_CHARACTERS_MAX,
+  EVENT_ID_CHARACTERS_MAX,
   META_BYTES_MAX,
   PAYLOAD_BYTES_MAX,
   PRIORITY_MAX,
@@ -349,8 +349,8 @@ function sizeFault(id: string, payload: string): string | undefined {
   if (bytes > PAYLOAD_BYTES_MAX) {
     return `its data has ${bytes} bytes: expected at most ${PAYLOAD_BYTES_MAX}`;
   }
-  if (characters <= ID_CHARACTERS_MAX) return undefined;
-  return `its id has ${characters} characters: expected at most ${ID_CHARACTERS_MAX}`;
+  if (characters <= EVENT_ID_CHARACTERS_MAX) return undefined;
+  return `its id has ${characters} characters: expected at most ${EVENT_ID_CHARACTERS_MAX}`;
 }
 
 function contentOf(fields: RedisHashFields) {

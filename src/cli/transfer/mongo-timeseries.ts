@@ -9,7 +9,7 @@ import { readDocument, readField } from "../../bson/read.ts";
 import { BsonDate, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { idKeyOf, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
+import { documentIdKey, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
 import { pluralize } from "./pluralize.ts";
 import { documentDigest } from "./document-digest.ts";
 import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
@@ -66,7 +66,7 @@ export async function* readTimeseriesDocuments(
   try {
     for await (const { document } of collection.documents()) {
       const fields = readDocument(document);
-      const id = fields.has("_id") ? Buffer.from(idKeyOf(document), "latin1") : undefined;
+      const id = fields.has("_id") ? Buffer.from(documentIdKey(document), "latin1") : undefined;
       const key = id?.toString("hex") ?? secondsOf(fields.get(timeField));
       lines.add([key, documentDigest(fields), document.toString("base64")].join("\t"));
     }

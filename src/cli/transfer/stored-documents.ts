@@ -3,7 +3,7 @@ import { MongoServerError } from "mongodb";
 import type { Collection, Document } from "mongodb";
 import { readDocument, readField } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { idKeyOf } from "../../models/documents/bucket-writer.ts";
+import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import { documentDigest } from "./document-digest.ts";
 import { asRawCursor, toDriverDocument } from "./driver-document.ts";
 
@@ -30,7 +30,7 @@ export async function compareWithStored(
   });
   const byId = new Map<string, Buffer[]>();
   for (const document of documents) {
-    const id = idKeyOf(document);
+    const id = documentIdKey(document);
     byId.set(id, [...(byId.get(id) ?? []), document]);
   }
   const same: Buffer[] = [];
@@ -38,10 +38,10 @@ export async function compareWithStored(
   const filter: Document = { _id: { $in: ids } };
   try {
     for await (const stored of asRawCursor(collection.find(filter, { raw: true }))) {
-      for (const own of byId.get(idKeyOf(stored)) ?? []) {
+      for (const own of byId.get(documentIdKey(stored)) ?? []) {
         (isSame(own, stored) ? same : different).push(own);
       }
-      byId.delete(idKeyOf(stored));
+      byId.delete(documentIdKey(stored));
     }
   } catch (error) {
     if (error instanceof MongoServerError && error.code === UNAUTHORIZED) return undefined;

@@ -11,7 +11,7 @@ import { CronosError } from "../../base/errors.ts";
 import { readShutdownPosition } from "../../cluster/stopped-node.ts";
 import { PinnedSegments } from "../../log/segments/pinned-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
-import { readLogEnd } from "../../log/segments/log-end.ts";
+import { readLogEndIndex } from "../../log/segments/log-end.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup } from "./encode-backup.ts";
 import { checkSameShards, incrementalBackupBlocks } from "./increment.ts";
@@ -117,7 +117,7 @@ async function* logBlocks(
   { after, needed }: { readonly after: number; readonly needed: number },
 ): AsyncGenerator<BackupBlock, void> {
   const time = clock.now();
-  const known = (await readLogEnd(disk, segments.directory)) ?? 0;
+  const known = (await readLogEndIndex(disk, segments.directory)) ?? 0;
   const range = { after, needed, target: Math.max(known, needed), untilTime: time };
   yield { kind: "end", last: yield* logRecordBackupBlocks(segments, clock, range), time };
 }

@@ -5,11 +5,11 @@ import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import { loadRecordSequenceMapFromTail } from "../../log/jetstream/fenced-runs.ts";
 import type { RecordSequenceMap } from "../../log/jetstream/fenced-runs.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";
-import { endOfLog, readTail } from "../../log/jetstream/stream-tail.ts";
-import { encodedRecordView } from "../../log/record.ts";
+import { lastRecordIndexAndCrc, readStreamTail } from "../../log/jetstream/stream-tail.ts";
+import { encodedBytesOfRecord } from "../../log/record.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
-import { positionAfter } from "../../log/segments/segment-scanner.ts";
+import { logPositionAfterRecord } from "../../log/segments/segment-scanner.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
@@ -41,9 +41,11 @@ export async function readLogExtent(
   for (let polls = 0; polls < POLLS_MAX && !stream.isClosed(); polls++) {
     const time = clock.now();
     try {
-      const tail = await readTail(stream, clock);
-      const { index, crc: chain } = endOfLog(tail);
-      const head = tail.head ? positionAfter(tail.head) : { ...emptyLogPosition, index, chain };
+      const tail = await readStreamTail(stream, clock);
+      const { index, crc: chain } = lastRecordIndexAndCrc(tail);
+      const head = tail.head
+        ? logPositionAfterRecord(tail.head)
+        : { ...emptyLogPosition, index, chain };
       if (index >= known)
         return { runs: await loadRecordSequenceMapFromTail(stream, clock, tail), head, time };
       problem = `it ends with record ${index}, before ${known}`;
@@ -78,9 +80,10 @@ export async function* clusterLogBackupBlocks(
     const range = { runs, from, to: logIndex(Math.min(head.index, Math.max(from, to))) };
     for await (const placed of readRecords(log.stream, clock, range)) {
       const { index } = placed.record;
-      if (index === from) before = index === after ? positionAfter(placed) : positionBefore(placed);
-      last = index > to ? before : positionAfter(placed);
-      if (index > after && index <= to) yield encodedRecordView(placed);
+      if (index === from)
+        before = index === after ? logPositionAfterRecord(placed) : positionBefore(placed);
+      last = index > to ? before : logPositionAfterRecord(placed);
+      if (index > after && index <= to) yield encodedBytesOfRecord(placed);
     }
   }
   let isBegun = false;

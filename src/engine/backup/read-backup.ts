@@ -10,7 +10,7 @@ import type { DecodedRecord } from "../../log/record.ts";
 import { RecordStreamDecoder } from "../../log/record-stream.ts";
 import { RECORD_BODY_BYTES_MAX } from "../../log/segments/segment-appender.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
-import { positionAfter } from "../../log/segments/segment-scanner.ts";
+import { logPositionAfterRecord } from "../../log/segments/segment-scanner.ts";
 import { decodeBlocks } from "./backup-blocks.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { lastRecordOfShard, nonMetaShardsOf, formatShards } from "./increment.ts";
@@ -199,7 +199,7 @@ class BackupReader {
 
   async #takeRecords(records: RecordStreamDecoder, bytes: Uint8Array): Promise<void> {
     for (const record of records.add(bytes)) {
-      this.#last = positionAfter(record);
+      this.#last = logPositionAfterRecord(record);
       // The database did not exist before its first record, so no earlier time can be restored.
       if (record.record.index <= Math.max(this.#needed, 1)) this.#from = record.record.time;
       await this.#receiver?.record(record);

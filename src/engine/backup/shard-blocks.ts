@@ -9,7 +9,7 @@ import { CronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
 import { PinnedSegments } from "../../log/segments/pinned-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
-import { readLogEnd } from "../../log/segments/log-end.ts";
+import { readLogEndIndex } from "../../log/segments/log-end.ts";
 import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { shardedBackupBlocks } from "./blocks-of-shards.ts";
@@ -52,7 +52,7 @@ async function cutNow(
 ): Promise<BackupLogOpener[]> {
   const ranges = [];
   for (const each of all) {
-    const known = (await readLogEnd(parts.disk, each.log.directory)) ?? 0;
+    const known = (await readLogEndIndex(parts.disk, each.log.directory)) ?? 0;
     ranges.push({ ...each, target: Math.max(each.needed, known) });
   }
   const time = await waitUntilNowHasPassed(parts);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyFromBytes } from "../../base/key.ts";
 import {
-  bucketKey,
+  bucketDefinitionKey,
   documentRowPrefix,
   indexEntryPrefix,
   watchedScopesKey,
@@ -37,8 +37,8 @@ const cases: readonly (readonly [row: string, name: string])[] = [
   [shop.countKey, "the number of keys in namespace shop"],
   [shop.expiry("a", 5), "expiry of key a in namespace shop"],
   [new ZMapKeyspace(7).row("b"), "key b of the ordered map in namespace shop"],
-  [bucketKey(0, "people"), "bucket people"],
-  [bucketKey(7, "café"), "bucket café in namespace shop"],
+  [bucketDefinitionKey(0, "people"), "bucket people"],
+  [bucketDefinitionKey(7, "café"), "bucket café in namespace shop"],
   [`${documentRowPrefix(1)}a`, "a document"],
   [`${indexEntryPrefix(1)}a`, "a value in an index of documents"],
   [watchedScopesKey, "shared data of all buckets"],

@@ -6,8 +6,8 @@ import type { Key } from "../../base/key.ts";
 import { keyToBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
 import {
   bucketDefinitionRange,
-  documentsPrefix,
-  readBucketKey,
+  documentModelKeyPrefix,
+  parseBucketDefinitionKey,
 } from "../../models/documents/rows.ts";
 import {
   perTopicPrefixes,
@@ -43,7 +43,7 @@ export function describeRow(
     return row.length < 6 ? "namespaces" : `namespace ${printable(row.slice(6))}`;
   }
   if (row.startsWith("E")) return eventsRowName(row, inNamespace, topicName);
-  if (row.startsWith(documentsPrefix)) return documentsRowName(row, inNamespace);
+  if (row.startsWith(documentModelKeyPrefix)) return documentsRowName(row, inNamespace);
   if (row.startsWith("S")) return seriesRowName(row);
   if (row.startsWith("A")) return `user ${printable(row.slice(1))}`;
   if (row.startsWith("L")) return `limits of ${printable(row.slice(1))}`;
@@ -115,7 +115,7 @@ const documentsRows = new Map([
 
 function documentsRowName(row: Key, inNamespace: (name: string, id: number) => string): string {
   if (row.startsWith(bucketDefinitionRange().start) && row.length > 6) {
-    const { namespaceId, name } = readBucketKey(row);
+    const { namespaceId, name } = parseBucketDefinitionKey(row);
     return inNamespace(`bucket ${name}`, namespaceId);
   }
   return documentsRows.get(row.charCodeAt(1)) ?? "shared data of all buckets";

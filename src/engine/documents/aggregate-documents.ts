@@ -13,9 +13,9 @@ import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import type { Steps } from "../../mql/steps.ts";
-import { compiledBucketOf } from "../../models/documents/bucket-rules.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { cappedLimits } from "../../models/documents/capped.ts";
+import { parseCappedLimits } from "../../models/documents/capped.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import { executeReadPlan } from "../../models/documents/plan/scan.ts";
@@ -140,7 +140,7 @@ export function compileAggregate(
 }
 
 function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
-  return bucket && compiledBucketOf(bucket).searchIndexes;
+  return bucket && compiledRulesOfBucket(bucket).searchIndexes;
 }
 
 /**
@@ -306,7 +306,7 @@ function collectionStats(
         ["avgObjSize", documents === 0 ? 0 : Math.floor(bytes / documents)],
         ["storageSize", bytes],
         ["freeStorageSize", 0],
-        ["capped", cappedLimits(bucket.settings) !== undefined],
+        ["capped", parseCappedLimits(bucket.settings) !== undefined],
         ["nindexes", bucket.indexes.length + 1],
         ["indexSizes", new Map(names.map((name) => [name, 0]))],
         ["totalIndexSize", 0],

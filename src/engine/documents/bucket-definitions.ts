@@ -6,7 +6,7 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { nearNotAllowedError } from "../../mql/filter/search-indexes.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { listBindings, deleteBinding } from "../../models/documents/bindings.ts";
+import { listTopicBindings, deleteTopicBinding } from "../../models/documents/bindings.ts";
 import type { Bucket, BucketSettings } from "../../models/documents/bucket.ts";
 import { defaultBucketSettings } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -179,7 +179,8 @@ export class BucketDefinitionService {
   purgeNamespace(tx: Transaction, namespaceId: number): void {
     const { catalog } = this.#buckets;
     for (const bucket of Array.from(catalog.list(tx, namespaceId))) catalog.drop(tx, bucket);
-    for (const { name } of listBindings(tx, namespaceId)) deleteBinding(tx, namespaceId, name);
+    for (const { name } of listTopicBindings(tx, namespaceId))
+      deleteTopicBinding(tx, namespaceId, name);
   }
 
   #write(

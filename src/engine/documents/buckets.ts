@@ -8,7 +8,7 @@ import { findElement, readValue } from "../../bson/read.ts";
 import { bsonDocumentFromFields, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { checkOwningShard } from "../../models/documents/placement-rules.ts";
+import { checkShardOwnsDocument } from "../../models/documents/placement-rules.ts";
 import { isDividedByNonIdKey, shardOfDocument } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
@@ -16,13 +16,13 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idFieldName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
-import { estimateChangeBytes, trimChangeToFit } from "../../models/documents/changes.ts";
+import { estimateChangeBytes, trimChangeToWriteLimit } from "../../models/documents/changes.ts";
 import type {
   DefinitionChangeKind,
   ChangedBucket,
   StoredChange,
 } from "../../models/documents/changes.ts";
-import { UnwatchedWrites } from "../../models/documents/recent-changes.ts";
+import { UnwatchedWriteCollector } from "../../models/documents/recent-changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -228,7 +228,7 @@ export class BucketManager {
     const deleted: Key[] = [];
     const vectors: VectorChange[] = [];
     const location = changeLocationOf({ namespace, bucket });
-    const unwatched = new UnwatchedWrites();
+    const unwatched = new UnwatchedWriteCollector();
     const isKept = changes.storesChangesOf(tx, location, unwatched);
     const note = (written: WrittenDocument): void => {
       // Check the document's lock. A write that changes the shard key waits for the lock here,
@@ -300,14 +300,14 @@ export class BucketManager {
       ? this.#storedChanges(location, changed)
       : [];
     const bytes = stored.reduce(
-      (sum, change) => sum + estimateChangeBytes(trimChangeToFit(change)),
+      (sum, change) => sum + estimateChangeBytes(trimChangeToWriteLimit(change)),
       0,
     );
     const add = (own: Transaction): void => {
       const left = remaining();
       if (changes.storesChangesOf(own, location))
         return changes.add(own, this.#storedChanges(location, left));
-      const writes = new UnwatchedWrites();
+      const writes = new UnwatchedWriteCollector();
       for (const written of left) writes.add(written);
       changes.addUnwatched(own, location, writes);
     };
@@ -318,7 +318,7 @@ export class BucketManager {
    * Records writes to a bucket that was not watched when they ran. A watch may have started before
    * the commit.
    */
-  #addAtCommit(tx: Transaction, location: ChangedBucket, writes: UnwatchedWrites): void {
+  #addAtCommit(tx: Transaction, location: ChangedBucket, writes: UnwatchedWriteCollector): void {
     const { changes } = this.#parts;
     if (!changes.storesChangesOf(tx, location)) return changes.addUnwatched(tx, location, writes);
     changes.add(tx, this.#storedChanges(location, writes.written));
@@ -343,7 +343,11 @@ export class BucketManager {
   ): void {
     const rekeyed = written.before && keyChange;
     if (rekeyed !== undefined) rekeyed.document = written.after;
-    checkOwningShard(bucket, this.shard, rekeyed ? { ...written, after: undefined } : written);
+    checkShardOwnsDocument(
+      bucket,
+      this.shard,
+      rekeyed ? { ...written, after: undefined } : written,
+    );
   }
 
   #count({ inserted, updated, deleted }: BucketWriter["counts"]): void {

@@ -11,10 +11,10 @@ import type { ChangeLog } from "../../models/documents/change-log.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { QualifiedBucketName, WatchedScope } from "../../models/documents/change-scope.ts";
 import {
-  changesFrom,
+  readChangesFrom,
   isDefinitionChange,
   nextChangeNumber,
-  changeNumberAt,
+  firstChangeNumberSince,
   oldestChangeNumber,
 } from "../../models/documents/changes.ts";
 import type { NumberedChange } from "../../models/documents/changes.ts";
@@ -140,7 +140,8 @@ export class BucketChangeFeed implements ChangeFeed {
     const from = request.from ?? (isPendingKept ? pending : undefined);
     const newest = nextChangeNumber(tip);
     this.#since = kept.since;
-    this.#next = resumed ?? (from === undefined ? (first ?? newest) : changeNumberAt(tip, from));
+    this.#next =
+      resumed ?? (from === undefined ? (first ?? newest) : firstChangeNumberSince(tip, from));
     // Reject a start position outside the stored history. A token ahead of the newest change is
     // from another database, or from before a restore.
     const isLost =
@@ -214,7 +215,7 @@ export class BucketChangeFeed implements ChangeFeed {
     if (since > this.#since || this.#next < oldestChangeNumber(view)) throw historyLost();
     let steps = 0;
     let bytes = 0;
-    for (const change of changesFrom(view, this.#next)) {
+    for (const change of readChangesFrom(view, this.#next)) {
       this.#next = change.number + 1;
       this.#token = tokenOf(change.number);
       if (this.#isWanted(change)) {

@@ -9,8 +9,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { compiledBucketOf } from "../../models/documents/bucket-rules.ts";
-import { idKeyOf } from "../../models/documents/bucket-writer.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
+import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentRowPrefix, indexEntryPrefix } from "../../models/documents/rows.ts";
@@ -93,7 +93,7 @@ export class DocumentLocks {
   onWritten(tx: Transaction, bucket: Bucket, { before, after }: WrittenDocument): void {
     const transaction = this.#locking.get(tx);
     if (transaction === undefined && !this.#canWait) return;
-    const row = documentRowPrefix(bucket.id) + idKeyOf((after ?? before) as Buffer);
+    const row = documentRowPrefix(bucket.id) + documentIdKey((after ?? before) as Buffer);
     if (transaction?.isOutdated(row) === true) throw writeConflict();
     this.#acquire([row, ...uniqueKeysOf(bucket, after)], transaction);
   }
@@ -180,7 +180,7 @@ export class DocumentLocks {
 
 function uniqueKeysOf(bucket: Bucket, document: Buffer | undefined): readonly Key[] {
   if (document === undefined) return [];
-  return compiledBucketOf(bucket)
+  return compiledRulesOfBucket(bucket)
     .indexes.filter(({ index }) => index.isUnique)
     .flatMap((rules) => {
       return rules.storedKeysOf(document).map((key) => indexEntryPrefix(rules.index.id) + key);

@@ -5,11 +5,11 @@
 import { toCronosError } from "../../base/errors.ts";
 import { BsonDate } from "../../bson/types.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { documentAt } from "../../models/documents/bucket-writer.ts";
+import { readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
 import { isBlockedByMove } from "../../models/documents/placement.ts";
-import { invertRanges, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
-import { indexEntryPrefix, idKeyOffset } from "../../models/documents/rows.ts";
+import { invertRangeKeyEncoding, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
+import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
@@ -169,7 +169,7 @@ export class DocumentMaintenance {
     const due = new BsonDate(time - (index.expireAfterSeconds as number) * 1000);
     const node = { kind: "compare", path: "", operator: "lte", value: due } as const;
     const dates = keyRangesOf(node)?.ranges ?? [];
-    const [range] = index.fields[0]?.isDescending === true ? invertRanges(dates) : dates;
+    const [range] = index.fields[0]?.isDescending === true ? invertRangeKeyEncoding(dates) : dates;
     if (range === undefined) return undefined;
     const head = indexEntryPrefix(index.id);
     const start = head + range.start;
@@ -195,14 +195,14 @@ export class DocumentMaintenance {
       if (expireAfterSeconds !== index.expireAfterSeconds) return false;
       const keys = new Set<string>();
       for (const [row, value] of tx.range(start, end, { limit: BATCH_DOCUMENTS })) {
-        keys.add(row.slice(idKeyOffset(row, value)));
+        keys.add(row.slice(idKeyOffsetInIndexEntry(row, value)));
       }
       const namespace = { id: bucket.namespaceId, name };
       buckets.write(tx, { namespace, bucket: now }, (writer) => {
         let bytes = 0;
         count = 0;
         for (const key of keys) {
-          const document = documentAt(tx, bucket.id, key);
+          const document = readDocumentByIdKey(tx, bucket.id, key);
           if (document === undefined) continue;
           writer.delete(document);
           count++;

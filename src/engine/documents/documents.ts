@@ -15,9 +15,9 @@
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
-import { checkLayout } from "../../models/documents/placement-rules.ts";
+import { checkBucketShardLayout } from "../../models/documents/placement-rules.ts";
 import type { RetryableWriteId } from "../../models/documents/receipts.ts";
-import { bucketDefinitionRange, readBucketKey } from "../../models/documents/rows.ts";
+import { bucketDefinitionRange, parseBucketDefinitionKey } from "../../models/documents/rows.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
@@ -212,7 +212,7 @@ export class DocumentService extends BucketDefinitionService {
     for (let from = start; ;) {
       const [first] = view.range(from, end, { limit: 1 });
       if (first === undefined) return names.toSorted();
-      const { namespaceId } = readBucketKey(first[0]);
+      const { namespaceId } = parseBucketDefinitionKey(first[0]);
       const name = this.#parts.namespaceName(namespaceId);
       if (name !== undefined) names.push(name);
       from = bucketDefinitionRange(namespaceId).end;
@@ -242,7 +242,7 @@ export class DocumentService extends BucketDefinitionService {
     const placement = { shards: [0], key };
     const bucket = context.write((tx) => {
       const found = buckets.findOrCreate(tx, namespace, name);
-      checkLayout(found, placement);
+      checkBucketShardLayout(found, placement);
       if (buckets.router === undefined) buckets.catalog.save(tx, { ...found, placement });
       return found;
     });

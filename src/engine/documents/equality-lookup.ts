@@ -5,9 +5,9 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { equalityPlans } from "../../models/documents/plan/single-range-plan.ts";
+import { plansForIndexedEqualities } from "../../models/documents/plan/single-range-plan.ts";
 import type { SingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
-import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
+import { documentRowPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentCursor } from "./documents-api.ts";
 import type { DocumentQueryExecutor } from "./selection.ts";
@@ -22,7 +22,7 @@ export function tryEqualityLookup(
   bucket: Bucket,
   { filter, counts }: DocumentQueryExecutor,
 ): readonly Buffer[] | undefined {
-  for (const plan of equalityPlans(bucket, filter.node)) {
+  for (const plan of plansForIndexedEqualities(bucket, filter.node)) {
     const candidates = candidatesOf(view, bucket, plan);
     if (candidates === undefined) continue;
     if (candidates.some(({ length }) => length > DOCUMENT_BYTES_MAX)) return undefined;
@@ -38,7 +38,7 @@ function candidatesOf(view: ReadView, bucket: Bucket, plan: SingleRangePlan): Bu
   if (plan.index !== undefined) {
     const limit = plan.isOne === true ? 1 : FEW_DOCUMENTS + 1;
     for (const [row, value] of view.range(plan.start, plan.end, { limit })) {
-      rows.push(documentRowPrefix(bucket.id) + row.slice(idKeyOffset(row, value)));
+      rows.push(documentRowPrefix(bucket.id) + row.slice(idKeyOffsetInIndexEntry(row, value)));
     }
   }
   if (rows.length > FEW_DOCUMENTS) return undefined;

@@ -1,7 +1,7 @@
 /** Describes the plan of a query in the format of MongoDB's explain command. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { AccessPath } from "../../models/documents/plan/access-path.ts";
-import type { Plan } from "../../models/documents/plan/choose-plan.ts";
+import type { ChosenQueryPlan } from "../../models/documents/plan/choose-plan.ts";
 import { sourceOfAccessPath } from "../../models/documents/plan/find-sources.ts";
 import { isInSortOrder } from "../../models/documents/plan/source.ts";
 import type { CandidateSource } from "../../models/documents/plan/source.ts";
@@ -157,7 +157,7 @@ interface ReadStages {
 
 function readStages(
   selection: DocumentQueryExecutor,
-  plan: Plan | undefined,
+  plan: ChosenQueryPlan | undefined,
   view: ReadView,
 ): ReadStages {
   const only = (winner: BsonDocument): ReadStages => {

@@ -4,9 +4,14 @@ import { documentOf, encodeObject } from "../../../test/support/documents-fixtur
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { readField } from "../../bson/read.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { vectorIndexRequest } from "../../models/documents/vector/vector-index.ts";
+import { toGenericIndexDefinition } from "../../models/documents/vector/vector-index.ts";
 
-const index = vectorIndexRequest({ name: "v", field: "e", dimensions: 2, distance: "euclidean" });
+const index = toGenericIndexDefinition({
+  name: "v",
+  field: "e",
+  dimensions: 2,
+  distance: "euclidean",
+});
 const near = { bucket: "b", field: "e", vector: Float32Array.of(0, 0), count: 3 };
 
 test("searchVectors() sees the uncommitted writes of its own transaction only", async () => {

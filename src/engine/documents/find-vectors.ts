@@ -8,11 +8,17 @@ import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { prepareVector } from "../../models/documents/vector/distance.ts";
+import { normalizeVectorForMetric } from "../../models/documents/vector/distance.ts";
 import { searchVectors } from "../../models/documents/vector/search-vectors.ts";
-import type { VectorMatch, VectorSearch } from "../../models/documents/vector/search-vectors.ts";
-import { searchIndexNameOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
-import type { VectorDefinition } from "../../models/documents/vector/vector-index.ts";
+import type {
+  VectorMatch,
+  VectorSearchParameters,
+} from "../../models/documents/vector/search-vectors.ts";
+import {
+  searchIndexNameOf,
+  vectorIndexDefinitionOf,
+} from "../../models/documents/vector/vector-index.ts";
+import type { VectorIndexDefinition } from "../../models/documents/vector/vector-index.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise, VectorSearchRequest } from "./documents-api.ts";
@@ -111,9 +117,9 @@ interface VectorCacheAccess {
  * begins, because the copy reflects the current durable state.
  */
 function withCachedVectors(
-  search: VectorSearch,
+  search: VectorSearchParameters,
   { images, context }: VectorCacheAccess,
-): VectorSearch {
+): VectorSearchParameters {
   const hasOwnView = !context.isAutocommit || context.pending;
   const isTooNew = images !== undefined && context.readsBefore(images.changedAt);
   if (hasOwnView || isTooNew || !search.hasRows) return search;
@@ -122,13 +128,13 @@ function withCachedVectors(
 
 interface VectorIndex {
   readonly index: Index;
-  readonly definition: VectorDefinition;
+  readonly definition: VectorIndexDefinition;
 }
 
 function searchIn(
   target: VectorIndex & { readonly bucket: Bucket; readonly environment: QueryContextWithCounters },
   query: Pick<VectorSearchRequest, "vector" | "count" | "filter" | "scoreMin" | "candidatesMax">,
-): VectorSearch {
+): VectorSearchParameters {
   const { bucket, environment, index, definition } = target;
   const { vector, count, scoreMin = Number.NEGATIVE_INFINITY, filter, candidatesMax } = query;
   const { distance, dimensions } = definition;
@@ -137,7 +143,9 @@ function searchIn(
     const text = `Vector must have the ${dimensions} dimensions of the index '${name}'`;
     throw mqlError("BadValue", `${text}: it has ${vector.length}`);
   }
-  const ready = vector.every(Number.isFinite) ? prepareVector(distance, vector) : undefined;
+  const ready = vector.every(Number.isFinite)
+    ? normalizeVectorForMetric(distance, vector)
+    : undefined;
   if (ready === undefined) {
     throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
   }
@@ -160,7 +168,7 @@ function searchIn(
 
 function vectorIndexesOf({ indexes }: Bucket): readonly VectorIndex[] {
   return indexes.flatMap((index) => {
-    const definition = vectorIndexOf(index);
+    const definition = vectorIndexDefinitionOf(index);
     return definition === undefined ? [] : { index, definition };
   });
 }

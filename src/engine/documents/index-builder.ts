@@ -15,20 +15,24 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isOnlyOnShard } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
-import { withBuildOutcome, hasIndexEntries, withIndex } from "../../models/documents/bucket.ts";
+import {
+  withIndexBuildOutcome,
+  indexStoresEntryRows,
+  withIndex,
+} from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropIndexBuildRows, dropIndexEntries } from "../../models/documents/catalog.ts";
 import { IndexBackfillBatch } from "../../models/documents/index-backfill.ts";
 import type { IndexBackfillTimeSlice } from "../../models/documents/index-backfill.ts";
 import {
-  dropStaleEntries,
-  hasDuplicates,
+  dropStaleIndexEntries,
+  rebuildFoundDuplicateKeys,
   isIncompleteUniqueIndex,
-  indexBuildPosition,
+  readIndexBuildPosition,
 } from "../../models/documents/rebuilt-index.ts";
 import {
-  indexBuildKey,
-  UNIQUE_CHECK_MARKER,
+  indexBuildPositionKey,
+  UNIQUE_CHECK_POSITION_PREFIX,
   documentRowPrefix,
   ROW_PREFIX_BYTES,
   rowRangeOfPrefix,
@@ -237,9 +241,9 @@ export class IndexBuilder {
   /** Runs the build for one time slice. Returns true when the build is finished. */
   #slice(tx: Transaction, buildTarget: BuildTarget): boolean {
     const { bucket, index } = buildTarget;
-    if (index.state !== "building" && !hasDuplicates(index)) return true;
+    if (index.state !== "building" && !rebuildFoundDuplicateKeys(index)) return true;
     if (index.hasStaleEntries === true) {
-      dropStaleEntries(tx, this.#parts.buckets.catalog, bucket);
+      dropStaleIndexEntries(tx, this.#parts.buckets.catalog, bucket);
       return false;
     }
     const namespace = this.#namespaceOf(bucket);
@@ -247,7 +251,7 @@ export class IndexBuilder {
     try {
       const last = this.#advance(tx, buildTarget);
       if (last !== undefined) {
-        if (last !== "") tx.put(indexBuildKey(index.id), Buffer.from(last, "latin1"));
+        if (last !== "") tx.put(indexBuildPositionKey(index.id), Buffer.from(last, "latin1"));
         return false;
       }
     } catch (error) {
@@ -272,17 +276,18 @@ export class IndexBuilder {
     const isOver = (): boolean => clock.monotonic() > deadline;
     const head = documentRowPrefix(bucket.id);
     const reached =
-      indexBuildPosition(tx, index) ?? (hasDuplicates(index) ? UNIQUE_CHECK_MARKER : undefined);
+      readIndexBuildPosition(tx, index) ??
+      (rebuildFoundDuplicateKeys(index) ? UNIQUE_CHECK_POSITION_PREFIX : undefined);
     return buckets.write(tx, { namespace: this.#namespaceOf(bucket), bucket }, (writer) => {
-      if (reached?.startsWith(UNIQUE_CHECK_MARKER) === true) {
+      if (reached?.startsWith(UNIQUE_CHECK_POSITION_PREFIX) === true) {
         const key = writer.checkEntries(
           index.id,
-          reached.slice(UNIQUE_CHECK_MARKER.length),
+          reached.slice(UNIQUE_CHECK_POSITION_PREFIX.length),
           isOver,
         );
-        return key === undefined ? undefined : UNIQUE_CHECK_MARKER + key;
+        return key === undefined ? undefined : UNIQUE_CHECK_POSITION_PREFIX + key;
       }
-      if (hasIndexEntries(index))
+      if (indexStoresEntryRows(index))
         return this.#fill(tx, { ...buildTarget, reached }, { writer, isOver });
       // Fill a vector index directly, without sorted batches, because its rows are in the same
       // order as the documents.
@@ -308,7 +313,7 @@ export class IndexBuilder {
     }
     fill.advance(tx, { ...slice, bytesMax: BATCH_BYTES / this.#builds.size });
     if (!fill.isDone) return "";
-    return fill.end ?? (index.isUnique ? UNIQUE_CHECK_MARKER : undefined);
+    return fill.end ?? (index.isUnique ? UNIQUE_CHECK_POSITION_PREFIX : undefined);
   }
 
   #namespaceOf({ namespaceId: id }: Bucket): SessionNamespace {
@@ -328,7 +333,7 @@ export class IndexBuilder {
       const { catalog } = this.#parts.buckets;
       dropIndexEntries(tx, index.id);
       const isKept = !isAwaited || wasInUse(index);
-      const failed = withBuildOutcome(index, "failed", error);
+      const failed = withIndexBuildOutcome(index, "failed", error);
       catalog.save(tx, isKept ? withIndex(bucket, failed) : withoutIndex(bucket, index.id));
       return isKept ? buildTarget : undefined;
     });
@@ -356,7 +361,7 @@ export function finishIndexBuild(
   const { namespaceId, name } = buildTarget.bucket;
   const bucket = catalog.find(tx, namespaceId, name) as Bucket;
   const index = bucket.indexes.find(({ id }) => id === buildTarget.index.id) as Index;
-  const ready = withBuildOutcome(index, "ready", buildTarget.duplicate);
+  const ready = withIndexBuildOutcome(index, "ready", buildTarget.duplicate);
   catalog.save(tx, withIndex(bucket, ready));
   dropIndexBuildRows(tx, index.id);
   if (wasInUse(index) || searchIndexNameOf(index) !== undefined) return;

@@ -10,7 +10,7 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { checkUniqueOption } from "../../models/documents/define-index.ts";
 import { findDuplicates } from "../../models/documents/find-duplicates.ts";
 import type { DuplicateKeyDocument } from "../../models/documents/find-duplicates.ts";
-import { hasDuplicates } from "../../models/documents/rebuilt-index.ts";
+import { rebuildFoundDuplicateKeys } from "../../models/documents/rebuilt-index.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -69,7 +69,7 @@ export class IndexOptionUpdater {
         buckets.recordDefinitionChange(tx, { namespace: context.namespace, bucket }, modification);
       });
     };
-    const isKnownUnique = target.index.isUnique && !hasDuplicates(target.index);
+    const isKnownUnique = target.index.isUnique && !rebuildFoundDuplicateKeys(target.index);
     if (change.isUnique !== true || isKnownUnique) return save();
     if (!target.index.isUnique) checkPrepared(target.index);
     this.#searched.add(target.index.id);
@@ -139,6 +139,7 @@ function changed(index: Index, change: IndexOptionsUpdate): Index {
   const { isUnique = index.isUnique, preparesUnique = index.preparesUnique } = change;
   const isPrepared = preparesUnique && !isUnique;
   // Clear a recorded duplicate: either the scan just found none, or the index is no longer unique.
-  const error = hasDuplicates(index) && change.isUnique !== undefined ? undefined : index.error;
+  const error =
+    rebuildFoundDuplicateKeys(index) && change.isUnique !== undefined ? undefined : index.error;
   return { ...index, expireAfterSeconds, isHidden, isUnique, preparesUnique: isPrepared, error };
 }

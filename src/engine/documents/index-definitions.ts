@@ -8,34 +8,37 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import {
-  INLINE_BUILD_BYTES_MAX,
-  INLINE_BUILD_DOCUMENTS_MAX,
+  INLINE_INDEX_BUILD_BYTES_MAX,
+  INLINE_INDEX_BUILD_DOCUMENTS_MAX,
 } from "../../models/documents/bucket-writer.ts";
 import {
-  withBuildOutcome,
+  withIndexBuildOutcome,
   decodeBucket,
   encodeBucket,
-  hasIndexEntries,
+  indexStoresEntryRows,
   withIndex,
 } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropIndexEntries, allocateCatalogId } from "../../models/documents/catalog.ts";
 import {
   defaultIndexName,
-  defineIndex,
-  INDEXES_MAX,
+  newIndexFromDefinition,
+  INDEXES_PER_BUCKET_MAX,
   isIdKeyPattern,
 } from "../../models/documents/define-index.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
-import { lastIdReadByBatch } from "../../models/documents/index-backfill.ts";
-import { indexBuildPosition } from "../../models/documents/rebuilt-index.ts";
+import { lastIdKeyReadByBackfill } from "../../models/documents/index-backfill.ts";
+import { readIndexBuildPosition } from "../../models/documents/rebuilt-index.ts";
 import {
-  UNIQUE_CHECK_MARKER,
+  UNIQUE_CHECK_POSITION_PREFIX,
   documentRowPrefix,
   ROW_PREFIX_BYTES,
   rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
-import { searchIndexNameOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
+import {
+  searchIndexNameOf,
+  vectorIndexDefinitionOf,
+} from "../../models/documents/vector/vector-index.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -156,7 +159,7 @@ async function buildInTransaction(
     const isKept = keepsFailed && isPerDocumentError(error) && !isTooLarge;
     const left = added.reduce((now, index) => {
       if (!isKept) return withoutIndex(now, index.id);
-      return withIndex(now, withBuildOutcome(index, "failed", error.message));
+      return withIndex(now, withIndexBuildOutcome(index, "failed", error.message));
     }, bucket);
     context.write((tx) => buckets.catalog.save(tx, left));
     if (isKept) return;
@@ -190,7 +193,7 @@ export function backfillIndexesOnShard(
 
 function hasFewDocuments(view: ReadView, { id }: Bucket): boolean {
   const { documents, bytes } = readBucketTotals(view, id);
-  return documents <= INLINE_BUILD_DOCUMENTS_MAX && bytes <= INLINE_BUILD_BYTES_MAX;
+  return documents <= INLINE_INDEX_BUILD_DOCUMENTS_MAX && bytes <= INLINE_INDEX_BUILD_BYTES_MAX;
 }
 
 export interface CreateIndexesRequest {
@@ -270,14 +273,14 @@ function nameOf({ name, key }: IndexRequest): string {
 }
 
 function readsDocuments(index: Index): boolean {
-  return hasIndexEntries(index) || vectorIndexOf(index) !== undefined;
+  return indexStoresEntryRows(index) || vectorIndexDefinitionOf(index) !== undefined;
 }
 
 function define(tx: Transaction, bucket: Bucket, request: IndexRequest): Index | undefined {
-  const index = defineIndex(bucket, request);
+  const index = newIndexFromDefinition(bucket, request);
   if (index === undefined) return undefined;
-  if (bucket.indexes.length + 1 >= INDEXES_MAX) {
-    const text = `Add index fails, too many indexes for ${bucket.name}: ${INDEXES_MAX} at most`;
+  if (bucket.indexes.length + 1 >= INDEXES_PER_BUCKET_MAX) {
+    const text = `Add index fails, too many indexes for ${bucket.name}: ${INDEXES_PER_BUCKET_MAX} at most`;
     throw mqlError("CannotCreateIndex", text);
   }
   return { ...index, id: allocateCatalogId(tx) };
@@ -361,8 +364,8 @@ const listed = new WeakMap<Bucket, readonly IndexInfo[]>();
 
 /** Estimates the progress of a build, from 0 to 1, from the ids that it has read and written. */
 export function indexBuildProgress(view: ReadView, bucket: Bucket, index: Index): number {
-  const written = indexBuildPosition(view, index);
-  if (written?.startsWith(UNIQUE_CHECK_MARKER) === true) return 1;
+  const written = readIndexBuildPosition(view, index);
+  if (written?.startsWith(UNIQUE_CHECK_POSITION_PREFIX) === true) return 1;
   const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
   const [first] = view.range(start, end, { limit: 1 });
   const [last] = view.range(start, end, { limit: 1, reverse: true });
@@ -375,7 +378,7 @@ export function indexBuildProgress(view: ReadView, bucket: Bucket, index: Index)
       at,
     );
   };
-  return (share(written) + share(lastIdReadByBatch(view, index.id) ?? written)) / 2;
+  return (share(written) + share(lastIdKeyReadByBackfill(view, index.id) ?? written)) / 2;
 }
 
 const KEY_DIGITS = 6;

@@ -8,8 +8,8 @@
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import {
-  dropStaleEntries,
-  hasDuplicates,
+  dropStaleIndexEntries,
+  rebuildFoundDuplicateKeys,
   isIncompleteUniqueIndex,
 } from "../../models/documents/rebuilt-index.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -60,7 +60,8 @@ export class IndexRebuildScheduler {
     for (const bucket of Array.from(buckets.catalog.list(shard.tip))) {
       if (bucket.indexes.some((index) => index.hasStaleEntries)) this.#dropStale(bucket);
       for (const index of bucket.indexes) {
-        if (index.isRebuilding === true || hasDuplicates(index)) targets.push({ bucket, index });
+        if (index.isRebuilding === true || rebuildFoundDuplicateKeys(index))
+          targets.push({ bucket, index });
       }
     }
     const rebuilt = targets.map(({ index }) => index).filter((index) => index.isRebuilding);
@@ -114,7 +115,7 @@ export class IndexRebuildScheduler {
     } = this.#parts;
     const dropped = shard.execute((tx) => {
       const bucket = catalog.find(tx, namespaceId, name);
-      if (bucket !== undefined) dropStaleEntries(tx, catalog, bucket);
+      if (bucket !== undefined) dropStaleIndexEntries(tx, catalog, bucket);
     });
     // Ignore a failure, because the index build retries the drop and reports why it cannot write.
     dropped.catch(() => {});

@@ -9,7 +9,7 @@ import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { idFieldName, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
-import type { Validator } from "../../models/documents/validator.ts";
+import type { DocumentValidator } from "../../models/documents/validator.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
@@ -124,7 +124,7 @@ class InsertExecution {
     return validating && runSyncOrInTimeSlices(validating, this.#parts, { context, deadline });
   }
 
-  *#validating(validator: Validator, newId: () => BsonValue): Pausable<void> {
+  *#validating(validator: DocumentValidator, newId: () => BsonValue): Pausable<void> {
     for (const [at, given] of this.#request.documents.entries()) {
       try {
         const document = withIdFirst(given, newId);

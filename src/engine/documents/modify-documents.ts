@@ -14,9 +14,9 @@ import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import { tryWithoutYielding, unfinished, withYieldingEnabled } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
+import { readDocumentByIdKey, documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
-import { ID_KEY_BYTES_MAX, shortenKey } from "../../models/documents/rows.ts";
+import { ID_KEY_BYTES_MAX, truncateKeyWithHash } from "../../models/documents/rows.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -339,7 +339,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async modifyListed({ ids, missingIds }: PreselectedIds): Promise<number> {
-    const keys = ids.map((id) => shortenKey(encodeOrderedKey(id), ID_KEY_BYTES_MAX));
+    const keys = ids.map((id) => truncateKeyWithHash(encodeOrderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
     const steps = this.#writeAll(keys, new WriteThrottle(this.#parts));
     await awaitMultiCommitWrite(this.#context, steps, () => this.#found > 0);
@@ -386,7 +386,7 @@ class TimeSlicedUpdateOrDelete {
     const { isMulti } = this.#modification;
     return {
       take: (document: Buffer): "more" | "pause" | "end" => {
-        keys.push(idKeyOf(document));
+        keys.push(documentIdKey(document));
         if (!isMulti) return "end";
         return keys.length < max ? "more" : "pause";
       },
@@ -443,7 +443,7 @@ class TimeSlicedUpdateOrDelete {
       const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
-        const document = documentAt(tx, bucket.id, key);
+        const document = readDocumentByIdKey(tx, bucket.id, key);
         if (document === undefined) {
           this.#missing?.add(key);
           continue;

@@ -3,7 +3,7 @@
  * loop, so slow expressions are evaluated between operations, and the result is used if the
  * document has not changed meanwhile.
  */
-import type { Validator } from "../../models/documents/validator.ts";
+import type { DocumentValidator } from "../../models/documents/validator.ts";
 import {
   tryWithoutYielding,
   SYNC_ATTEMPT_WORK_MAX,
@@ -38,7 +38,7 @@ export interface CompiledUpdateOrDelete {
   readonly selection: DocumentQueryExecutor;
   /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: Update | undefined;
-  readonly validator?: Validator | undefined;
+  readonly validator?: DocumentValidator | undefined;
 }
 
 /**

@@ -5,7 +5,7 @@
 import { mqlError } from "../../mql/mql-error.ts";
 import { STAGE_BYTES_MAX } from "../../mql/pipeline/stage-memory.ts";
 import type { SharedMemoryBudget, SpillSettings } from "../../mql/query-context.ts";
-import type { ReadCounts } from "../../models/documents/plan/scan.ts";
+import type { ExaminedCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { noMetrics } from "../common/metrics.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -42,7 +42,7 @@ export interface QueryResourceTrackerDependencies {
 
 export class QueryResourceTracker {
   /** Counters that all reads increment directly, because they do so on their hottest path. */
-  readonly examined: ReadCounts = { keys: 0, documents: 0 };
+  readonly examined: ExaminedCounts = { keys: 0, documents: 0 };
   readonly metrics: EngineMetrics;
   /** The open change feeds. */
   readonly watches = new Set<{ readonly nextNumber: number }>();

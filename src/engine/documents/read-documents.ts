@@ -15,7 +15,7 @@ import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
 import { trySingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
-import { checkBucket } from "../../models/documents/check-bucket.ts";
+import { checkBucketIntegrity } from "../../models/documents/check-bucket.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -247,7 +247,7 @@ export function checkBucketConsistency(
   return reduce<BucketCheckResult, BucketCheckResult>(
     { ...parts, context, maxTimeMs },
     {
-      open: (view) => checkBucket(view, parts.buckets.get(view, context, name)),
+      open: (view) => checkBucketIntegrity(view, parts.buckets.get(view, context, name)),
       add: (check) => (result = check),
       clear: () => (result = undefined),
       result: () => must(result),

@@ -20,26 +20,29 @@ import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
 import { skipAndLimit } from "../../mql/steps.ts";
 import type { Steps } from "../../mql/steps.ts";
-import { compiledBucketOf } from "../../models/documents/bucket-rules.ts";
-import type { CompiledIndex } from "../../models/documents/bucket-rules.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
+import type { CompiledIndexRules } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { tryCappedScan } from "../../models/documents/plan/capped-scan.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
-import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
-import { distinctDocuments, planDistinctScan } from "../../models/documents/plan/distinct-scan.ts";
+import type { ChosenQueryPlan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
+import {
+  scanForDistinctValues,
+  planDistinctScan,
+} from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import {
-  withConflictsOnMatchesOnly,
+  narrowReadSetToMatches,
   executeReadPlan,
   documentsByIdKeys,
-  idKeysOf,
+  candidateIdKeys,
   createCompetingSourcesScan,
 } from "../../models/documents/plan/scan.ts";
-import type { ReadCounts, ScanContext } from "../../models/documents/plan/scan.ts";
-import { isCovered } from "../../models/documents/plan/source.ts";
+import type { ExaminedCounts, ScanContext } from "../../models/documents/plan/scan.ts";
+import { allCandidatesMatchFilter } from "../../models/documents/plan/source.ts";
 import type { CandidateSource } from "../../models/documents/plan/source.ts";
-import { viewForCount } from "../../models/documents/query-views.ts";
+import { conflictViewForCount } from "../../models/documents/query-views.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -61,7 +64,7 @@ export interface QueryDependencies {
 
 export interface QueryContextWithCounters extends QueryContext {
   /** The shared counters that reads increment. If omitted, each selection has its own counters. */
-  readonly examined?: ReadCounts | undefined;
+  readonly examined?: ExaminedCounts | undefined;
 }
 
 /**
@@ -78,7 +81,7 @@ export function createQueryContext(
     collation: spec && collationOf(spec),
     random: () => random.next(),
     scriptMs: request.maxTimeMs || Number.POSITIVE_INFINITY,
-    searchIndexes: bucket && compiledBucketOf(bucket).searchIndexes,
+    searchIndexes: bucket && compiledRulesOfBucket(bucket).searchIndexes,
     memory,
     examined: use?.examined,
   };
@@ -106,8 +109,8 @@ export type DocumentQuerySpec = Pick<FindRequest, "filter" | "sort" | "skip" | "
  */
 export type CountPlan =
   | { readonly kind: "figures" }
-  | { readonly kind: "index"; readonly source: CandidateSource; readonly plan: Plan }
-  | { readonly kind: "documents"; readonly plan: Plan | undefined };
+  | { readonly kind: "index"; readonly source: CandidateSource; readonly plan: ChosenQueryPlan }
+  | { readonly kind: "documents"; readonly plan: ChosenQueryPlan | undefined };
 
 /** The number of entries that explain reads from each source to find the best source. */
 const EXPLAINED_ENTRIES = 200;
@@ -120,7 +123,7 @@ export class DocumentQueryExecutor {
   readonly filter: Filter;
   readonly order: SortOrder | undefined;
   /** The numbers of keys and documents examined. */
-  readonly counts: ReadCounts;
+  readonly counts: ExaminedCounts;
   readonly #bucket: Bucket | undefined;
   readonly #request: DocumentQuerySpec;
   readonly #context: QueryContext;
@@ -157,7 +160,7 @@ export class DocumentQueryExecutor {
     return this.filter.distance === undefined ? undefined : byDistance;
   }
 
-  plan({ isCount = false } = {}): Plan | undefined {
+  plan({ isCount = false } = {}): ChosenQueryPlan | undefined {
     return this.#bucket && choosePlan(this.#planRequest(this.#bucket, isCount));
   }
 
@@ -201,9 +204,9 @@ export class DocumentQueryExecutor {
     const inserted = order === undefined ? tryCappedScan(natural, scan) : undefined;
     const source = skip > 0 && (order === undefined || plan.isSorted) && this.#exactSource(plan);
     if (source && inserted === undefined) {
-      const own = withConflictsOnMatchesOnly(scan);
+      const own = narrowReadSetToMatches(scan);
       return skipAndLimit(
-        documentsByIdKeys(skipAndLimit(idKeysOf(source, own), skip, undefined), own),
+        documentsByIdKeys(skipAndLimit(candidateIdKeys(source, own), skip, undefined), own),
         0,
         limit,
       );
@@ -217,16 +220,16 @@ export class DocumentQueryExecutor {
    * Returns the plan's source if all its candidates match, so that they can be counted or skipped
    * without being read.
    */
-  #exactSource({ read }: Plan): CandidateSource | undefined {
+  #exactSource({ read }: ChosenQueryPlan): CandidateSource | undefined {
     const isSource = read.kind !== "document" && read.kind !== "race" && read.kind !== "near";
-    return isSource && !this.#hint.rebuilt && isCovered(read) ? read : undefined;
+    return isSource && !this.#hint.rebuilt && allCandidatesMatchFilter(read) ? read : undefined;
   }
 
   /**
    * For a plan with competing candidate sources, returns the source that runs out of entries first,
    * or undefined if none does within `EXPLAINED_ENTRIES`.
    */
-  shortestSource({ read }: Plan, view: ReadView): CandidateSource | undefined {
+  shortestSource({ read }: ChosenQueryPlan, view: ReadView): CandidateSource | undefined {
     if (read.kind !== "race" || this.#bucket === undefined) return undefined;
     const scan = { ...this.#scan(view, this.#bucket), counts: { keys: 0, documents: 0 } };
     return createCompetingSourcesScan(read, scan).shortestWithin(EXPLAINED_ENTRIES);
@@ -242,7 +245,7 @@ export class DocumentQueryExecutor {
   withDistinct(view: ReadView, path: string): Steps<Buffer> {
     const plan = this.distinctPlan(path);
     if (plan === undefined || this.#bucket === undefined) return this.documents(view);
-    return distinctDocuments(plan, withConflictsOnMatchesOnly(this.#scan(view, this.#bucket)));
+    return scanForDistinctValues(plan, narrowReadSetToMatches(this.#scan(view, this.#bucket)));
   }
 
   countPlan(): CountPlan {
@@ -280,10 +283,10 @@ export class DocumentQueryExecutor {
     if (plan.kind === "figures") return blanks(this.#countFromStatistics(view));
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
-    const scan = withConflictsOnMatchesOnly({ ...this.#scan(view, bucket), isCount: true });
+    const scan = narrowReadSetToMatches({ ...this.#scan(view, bucket), isCount: true });
     const all =
       plan.kind === "index"
-        ? blanksFor(idKeysOf(plan.source, scan))
+        ? blanksFor(candidateIdKeys(plan.source, scan))
         : executeReadPlan(plan.plan.read, scan);
     const { skip = 0, limit } = this.#request;
     if (limit === 0) return [];
@@ -293,7 +296,8 @@ export class DocumentQueryExecutor {
   #countFromStatistics(view: ReadView): number {
     const { skip = 0, limit = Number.POSITIVE_INFINITY } = this.#request;
     const id = this.#bucket?.id;
-    const all = id === undefined ? 0 : readBucketTotals(viewForCount(view, id), id).documents;
+    const all =
+      id === undefined ? 0 : readBucketTotals(conflictViewForCount(view, id), id).documents;
     return Math.min(Math.max(all - skip, 0), limit);
   }
 }
@@ -321,11 +325,11 @@ interface Hint {
    * The hinted sparse or partial index, if it is being rebuilt. The documents are then scanned
    * instead.
    */
-  readonly rebuilt?: CompiledIndex | undefined;
+  readonly rebuilt?: CompiledIndexRules | undefined;
 }
 
 /** Restricts a filter to the documents that belong in the index. */
-function withinIndex(filter: Filter, rules: CompiledIndex): Filter {
+function withinIndex(filter: Filter, rules: CompiledIndexRules): Filter {
   const matches = (document: Buffer): boolean => {
     return filter.matches(document) && rules.storedKeysOf(document).length > 0;
   };
@@ -346,7 +350,7 @@ function readHint(
   if (index !== undefined) {
     const mayLack = index.isSparse || index.partialFilter !== undefined;
     const isRebuilt = mayLack && index.isRebuilding === true && !index.isHidden;
-    const rules = isRebuilt ? compiledBucketOf(bucket).indexes : [];
+    const rules = isRebuilt ? compiledRulesOfBucket(bucket).indexes : [];
     return { index: index.name, mayLack, rebuilt: rules.find((each) => each.index === index) };
   }
   throw mqlError(

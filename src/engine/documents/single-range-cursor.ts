@@ -8,7 +8,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { SingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
-import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
+import { documentRowPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
@@ -154,7 +154,7 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
       const found =
         index === undefined
           ? value
-          : view.get(this.#documents + row.slice(idKeyOffset(row, value)));
+          : view.get(this.#documents + row.slice(idKeyOffsetInIndexEntry(row, value)));
       if (found !== undefined) {
         openBatch.bytes += found.length;
         if (batch.length > 0 && openBatch.bytes > bytesMax) return true;

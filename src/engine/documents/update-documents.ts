@@ -11,7 +11,7 @@ import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
-import type { RetryableWriteRecord, WriteReceiptInput } from "../../models/documents/receipts.ts";
+import type { RetryableWriteReceipt, WriteReceiptInput } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { documentIdOf } from "./buckets.ts";
@@ -66,7 +66,7 @@ export function updateDocuments(
   return typeof matched === "number" ? result(matched) : matched.then(result);
 }
 
-function repeatedUpdate({ kind, id }: RetryableWriteRecord): UpdateResult {
+function repeatedUpdate({ kind, id }: RetryableWriteReceipt): UpdateResult {
   const isUpsert = kind === "upsert";
   const upsertedId = isUpsert ? id : undefined;
   const changedIds = isUpsert || id === undefined ? [] : [id];
@@ -138,7 +138,7 @@ export function findAndModify(
   return typeof matched === "number" ? result(matched) : matched.then(result);
 }
 
-function repeatedFindAndModify({ kind, id, answer }: RetryableWriteRecord): FindAndModifyResult {
+function repeatedFindAndModify({ kind, id, answer }: RetryableWriteReceipt): FindAndModifyResult {
   const isUpsert = kind === "upsert";
   return {
     document: answer ?? undefined,

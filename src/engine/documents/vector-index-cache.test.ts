@@ -3,11 +3,16 @@ import { test } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { readField } from "../../bson/read.ts";
-import { vectorIndexRequest } from "../../models/documents/vector/vector-index.ts";
+import { toGenericIndexDefinition } from "../../models/documents/vector/vector-index.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 
-const index = vectorIndexRequest({ name: "v", field: "e", dimensions: 4, distance: "cosine" });
+const index = toGenericIndexDefinition({
+  name: "v",
+  field: "e",
+  dimensions: 4,
+  distance: "cosine",
+});
 
 /**
  * A transaction searches the rows, and other searches use the in-memory copy. The results must be

@@ -11,7 +11,7 @@ import { documentOf, encodeObject, toPlain } from "../../../test/support/documen
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
-import { hasReceipts, receiptSessionKey } from "../../models/documents/receipts.ts";
+import { hasRetryableWriteReceipts, receiptSessionKey } from "../../models/documents/receipts.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
 const bucket = "b";
@@ -138,7 +138,7 @@ test("receipts are deleted with their session, or after half an hour", async () 
   const { engine, documents, session } = await documentsDatabase(clock);
   const request = { bucket, documents: [encodeObject({})], once };
   const write = (): unknown => documents.insert(session.context, request);
-  const view = (): boolean => hasReceipts(engine.openSession().view());
+  const view = (): boolean => hasRetryableWriteReceipts(engine.openSession().view());
   await write();
   await session.settled();
   assert.equal(view(), true);

@@ -7,17 +7,17 @@ import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import {
   importReceiptFromShard,
-  dropReceipts,
+  dropSessionReceipts,
   findInsertReceipts,
-  findReceipt,
-  hasReceipts,
-  pruneReceipts,
-  putReceiptDocument,
+  findWriteReceipt,
+  hasRetryableWriteReceipts,
+  pruneExpiredReceipts,
+  putReceiptReplyDocument,
   putInsertReceipt,
   putWriteReceipt,
 } from "../../models/documents/receipts.ts";
 import type {
-  RetryableWriteRecord,
+  RetryableWriteReceipt,
   RetryableWriteId,
   WriteReceiptInput,
 } from "../../models/documents/receipts.ts";
@@ -44,7 +44,7 @@ export class RetryableWriteStore {
   }
 
   rebuild(tip: ReadView): void {
-    this.#isKeeping = hasReceipts(tip);
+    this.#isKeeping = hasRetryableWriteReceipts(tip);
   }
 
   /** Whether any receipts may be stored. */
@@ -59,9 +59,9 @@ export class RetryableWriteStore {
     context: SessionCallContext,
     what: Change,
     once: RetryableWriteAttempt | undefined,
-  ): RetryableWriteRecord | undefined {
+  ): RetryableWriteReceipt | undefined {
     if (once?.mayBeDone !== true) return undefined;
-    const receipt = context.write((tx) => findReceipt(tx, once));
+    const receipt = context.write((tx) => findWriteReceipt(tx, once));
     if (receipt !== undefined && changeOf(receipt) !== what) throw otherWrite(once);
     return receipt;
   }
@@ -74,7 +74,7 @@ export class RetryableWriteStore {
     const { once, documents, positions } = request;
     if (once?.mayBeDone !== true) return nothing;
     const found = context.write((tx) => {
-      const first = findReceipt(tx, once);
+      const first = findWriteReceipt(tx, once);
       if (first !== undefined && changeOf(first) !== "insert") throw otherWrite(once);
       return findInsertReceipts(tx, once, (positions?.at(-1) ?? documents.length - 1) + 1);
     });
@@ -109,7 +109,7 @@ export class RetryableWriteStore {
    */
   #putApart(name: RetryableWriteId, document: Buffer): void {
     try {
-      this.#shard.run((tx) => putReceiptDocument(tx, name, document));
+      this.#shard.run((tx) => putReceiptReplyDocument(tx, name, document));
     } catch (error) {
       // Ignore a database error, because the write itself has succeeded. A retry will only be
       // unable to return the document.
@@ -131,7 +131,7 @@ export class RetryableWriteStore {
     try {
       for (let at = 0; at < sessions.length; at += DROPPED_MAX) {
         const part = sessions.slice(at, at + DROPPED_MAX);
-        await this.#shard.execute((tx) => part.forEach((each) => dropReceipts(tx, each)));
+        await this.#shard.execute((tx) => part.forEach((each) => dropSessionReceipts(tx, each)));
       }
     } catch (error) {
       if (!isCronosError(error)) throw error;
@@ -143,15 +143,15 @@ export class RetryableWriteStore {
     let next: Key | undefined;
     do {
       const from = next;
-      next = await this.#shard.execute((tx) => pruneReceipts(tx, from));
+      next = await this.#shard.execute((tx) => pruneExpiredReceipts(tx, from));
     } while (next !== undefined && !isClosed());
-    this.#isKeeping = hasReceipts(this.#shard.tip);
+    this.#isKeeping = hasRetryableWriteReceipts(this.#shard.tip);
   }
 }
 
 const nothing: ReadonlyMap<number, number> = new Map();
 
-function changeOf({ kind, answer }: RetryableWriteRecord): Change {
+function changeOf({ kind, answer }: RetryableWriteReceipt): Change {
   if (answer !== undefined) return "findAndModify";
   return kind === "upsert" ? "update" : kind;
 }

@@ -18,7 +18,7 @@ import type { QueryContext } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import { compileUpdate } from "../../mql/update/compile-update.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
-import { withBuildOutcome } from "../../models/documents/bucket.ts";
+import { withIndexBuildOutcome } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
@@ -180,7 +180,7 @@ class OutWriter implements ResultWriter {
       // The new bucket is empty and every insert maintains its indexes, so they need no build.
       const indexes = old?.indexes.map((index) => {
         return {
-          ...(index.state === "failed" ? index : withBuildOutcome(index, "ready")),
+          ...(index.state === "failed" ? index : withIndexBuildOutcome(index, "ready")),
           id: allocateCatalogId(tx),
         };
       });

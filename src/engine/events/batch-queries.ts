@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
-import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
+import { EVENT_ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import { findBatch, readBatchChildren } from "../../models/events/results/batch-rows.ts";
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
@@ -70,8 +70,8 @@ function visibleBatch({ rows, namespaceId, isVisible }: BatchReadContext, id: st
 
 /** Throws INVALID_ARGUMENT unless `id` has the form of a valid event id. */
 export function checkIdFormat(field: string, id: string): void {
-  if (typeof id !== "string" || id === "" || id.length > ID_CHARACTERS_MAX) {
-    throw invalidArgumentError(field, id, `text of 1 to ${ID_CHARACTERS_MAX} characters`);
+  if (typeof id !== "string" || id === "" || id.length > EVENT_ID_CHARACTERS_MAX) {
+    throw invalidArgumentError(field, id, `text of 1 to ${EVENT_ID_CHARACTERS_MAX} characters`);
   }
   checkWellFormedUnicode(field, id);
 }

@@ -5,7 +5,7 @@
 import { isBytes } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { BATCH_EVENTS_MAX } from "../../models/events/messages/event-list.ts";
-import { FieldReader } from "../../models/events/messages/field-reader.ts";
+import { ProtobufFieldReader } from "../../models/events/messages/field-reader.ts";
 import type { EncodedBatchReceipt } from "./encoded-events.ts";
 import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.ts";
 import { decodePublishOptions, PUBLISH_OPTION_FIELD_NUMBER_MAX } from "./publish-options.ts";
@@ -54,7 +54,7 @@ export interface EncodedSubBatches {
  */
 export function splitEncodedBatch(batch: Uint8Array): EncodedSubBatches {
   const parts: Uint8Array[] = [];
-  const reader = new FieldReader().over(batch, 0, batch.length);
+  const reader = new ProtobufFieldReader().over(batch, 0, batch.length);
   let options: Map<number, number> | undefined;
   let start = 0;
   let all = 0;

@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { invalidFieldError } from "../../base/invalid-argument.ts";
-import { deadLetterBlockingTag } from "../../models/events/groups/group-limits.ts";
+import { keyTagIfDeadLettersBlock } from "../../models/events/groups/group-limits.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { decodeFailedEvent } from "../../models/events/groups/retry.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
@@ -33,7 +33,7 @@ export function readBlockedKeysPage(
   if (!/^([0-9a-f]{16})?$/.test(after))
     throw invalidFieldError("after", after, "the next of a page");
   const items: BlockedKey[] = [];
-  const tag = Buffer.from(deadLetterBlockingTag(group.limits) ?? "");
+  const tag = Buffer.from(keyTagIfDeadLettersBlock(group.limits) ?? "");
   const prefix = blockersPrefix(group.topic.id, group.id);
   const start = prefix + Buffer.from(after, "hex").toString("latin1");
   let bytes = 0;

@@ -7,10 +7,16 @@ import type {
   DeadLetterChange,
   StoredDeadLetter,
 } from "../../models/events/groups/dead-letters.ts";
-import { changeDeadLetters, readDeadLetters } from "../../models/events/groups/dead-letters.ts";
+import {
+  redriveOrPurgeDeadLetters,
+  readDeadLetters,
+} from "../../models/events/groups/dead-letters.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
-import { PageByteBudget, eventResponseBytes } from "../../models/events/topics/page-size.ts";
+import {
+  PageByteBudget,
+  estimateEventResponseBytes,
+} from "../../models/events/topics/page-size.ts";
 import { deadLettersPrefix } from "../../models/events/topics/rows.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -81,7 +87,7 @@ export class DeadLetterAdmin {
       const step = this.#shard.execute((tx) => {
         const { history, results } = this.#model;
         const work = { filter, after: start, groups: this.#groups(topic), history, results };
-        return changeDeadLetters(tx, work, change());
+        return redriveOrPurgeDeadLetters(tx, work, change());
       });
       const { letters, next } = await (count > 0 ? step.catch(throwPartlyApplied) : step);
       count += letters.length;
@@ -124,7 +130,7 @@ function toDeadLetter(letter: StoredDeadLetter, group: string): DeadLetter {
 export function deadLetterResponseBytes(letter: DeadLetter): number {
   const { group, lastError, stack = "" } = letter;
   const texts = Buffer.byteLength(group) + Buffer.byteLength(lastError) + Buffer.byteLength(stack);
-  return eventResponseBytes(letter) + texts + LETTER_BYTES;
+  return estimateEventResponseBytes(letter) + texts + LETTER_BYTES;
 }
 
 export function decodeDeadLetterPageToken(token: string, topic: Topic): Key {

@@ -5,7 +5,7 @@
  * An event is a cronos_db.Event message. A delivered or replayed event is the published bytes
  * followed by the fields that the server sets; in protobuf, the last value of a scalar field wins.
  */
-import type { MovedMemberState } from "../../models/events/groups/group.ts";
+import type { MemberStateForTopicMove } from "../../models/events/groups/group.ts";
 import type { EventCounts } from "./event-counts.ts";
 import type {
   BatchReceipt,
@@ -51,7 +51,7 @@ export interface EncodedEventSubscriber {
   /**
    * Called when the topic moves to another shard. See Subscriber, which also describes dropped().
    */
-  moved?(member: MovedMemberState): void;
+  moved?(member: MemberStateForTopicMove): void;
   dropped?(delivery: EncodedDelivery): void;
   /**
    * Called when the consumer loses a delivery because it was cancelled, timed out, or was
@@ -134,7 +134,7 @@ export interface EncodedSubscribeOptions extends SubscribeOptions {
    * The consumer's previous state, if its topic has moved to this shard. See SubscribeRequest,
    * which also describes `privateGroup`.
    */
-  readonly moved?: MovedMemberState | undefined;
+  readonly moved?: MemberStateForTopicMove | undefined;
   readonly privateGroup?: { readonly name: string; readonly id: number } | undefined;
 }
 

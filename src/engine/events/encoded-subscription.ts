@@ -4,7 +4,7 @@ import type { SubscribeRequest } from "../../models/events/deliveries/consumers.
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { EncodedSubscribeOptions, EncodedEventSubscription } from "./encoded-events.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
-import { noResponseErrors } from "../../models/events/groups/unanswered.ts";
+import { noResponseErrorMessages } from "../../models/events/groups/unanswered.ts";
 import { ResumePositionTracker, resumeIdToSeekTarget } from "./resume-position-tracker.ts";
 import { toSubscribeRequest } from "./subscribe-request.ts";
 
@@ -39,14 +39,14 @@ export function createEncodedSubscription(
     resume: () => consumers.resume(member),
     allow: (credits) => consumers.allow(member, credits),
     occupied: (count) => dispatcher.occupy(member, count),
-    close: (error: string = noResponseErrors.gone, held?: readonly string[]) => {
+    close: (error: string = noResponseErrorMessages.gone, held?: readonly string[]) => {
       if (held !== undefined) dispatcher.keepOnly(member, new Set(held));
       return consumers.leave(member, { kind: "gone", error });
     },
     brokeOn: (deliveryId, error) => {
       const brokeOn = dispatcher.open.find(deliveryId);
       const isKnown = brokeOn?.member === member;
-      const ending = isKnown ? { error, brokeOn } : { error: noResponseErrors.gone };
+      const ending = isKnown ? { error, brokeOn } : { error: noResponseErrorMessages.gone };
       return consumers.leave(member, { kind: "gone", ...ending });
     },
     release: () => consumers.leave(member, { kind: "closed" }),

@@ -6,12 +6,12 @@ import { CronosError } from "../../base/errors.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
-import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
+import type { EventCountsByState } from "../../models/events/changes/event-state.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import type { DuplicateIdPolicy, PublishOutcome } from "../../models/events/publish/publish.ts";
 import { readScheduleTime, withScheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { addTrace } from "../../models/events/messages/trace-meta.ts";
+import { addTraceContext } from "../../models/events/messages/trace-meta.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -41,7 +41,7 @@ const noErrors: BatchReceipt["errors"] = [];
 interface Published {
   readonly outcome: PublishOutcome;
   /** The previous states of the replaced events. It is set only with the `replace` option. */
-  readonly replaced?: ChangeCounts;
+  readonly replaced?: EventCountsByState;
 }
 
 export interface EventPublishServiceOptions {
@@ -267,7 +267,7 @@ function publishList(
 ): Published {
   const { list } = model;
   const trace = options.trace ?? activeTraceFields();
-  if (trace !== undefined) addTrace(list, trace);
+  if (trace !== undefined) addTraceContext(list, trace);
   if (hasReplaceOption(options.replace)) {
     return model.publishReplacing(tx, { list, namespaceId, unindexed, debounce: options });
   }

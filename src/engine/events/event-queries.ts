@@ -4,11 +4,11 @@ import { KEY_U48_MAX } from "../../base/key.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import { eventErrorNumber, eventErrorMessage } from "../../models/events/messages/event-error.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
+import type { EventCountsByState } from "../../models/events/changes/event-state.ts";
 import { findBlock } from "../../models/events/topics/lookup.ts";
 import type { EventChange } from "../../models/events/changes/pending-event-editor.ts";
 import { listPending } from "../../models/events/changes/pending-list.ts";
-import { positionBefore } from "../../models/events/changes/pending-merge.ts";
+import { positionBeforeDueTime } from "../../models/events/changes/pending-merge.ts";
 import type { DueOrderPosition } from "../../models/events/changes/pending-merge.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -89,7 +89,7 @@ export class EventLookupAndChangeService {
     checkTime("from", from, now);
     checkTime("to", to, now);
     const page = await listPending(this.#model.reads, topic, {
-      after: after === undefined ? positionBefore(from) : decodePendingToken(after),
+      after: after === undefined ? positionBeforeDueTime(from) : decodePendingToken(after),
       to,
       limit: resolvePageLimit(query.limit),
     });
@@ -99,7 +99,7 @@ export class EventLookupAndChangeService {
 }
 
 /** Copies the model's counts into a plain result object. */
-export function toChangedEventCounts(counts: ChangeCounts): ChangedEvents {
+export function toChangedEventCounts(counts: EventCountsByState): ChangedEvents {
   const { changed, pending, ready, retrying, running, finished, unknown } = counts;
   return { changed, pending, ready, retrying, running, finished, unknown };
 }

@@ -4,7 +4,7 @@ import { KEY_U48_MAX } from "../../base/key.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { ReplayRange } from "../../models/events/replay/replay-range.ts";
 import type { ReplayDependencies } from "../../models/events/replay/replay.ts";
-import { Replay } from "../../models/events/replay/replay.ts";
+import { EventReplayIterator } from "../../models/events/replay/replay.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -23,7 +23,7 @@ export class EventReplayService {
   readonly #model: EventsModel;
   readonly #source: ReplayDependencies;
   /** The replays whose consumers are waiting for the next event. */
-  readonly #waiting = new Set<Replay>();
+  readonly #waiting = new Set<EventReplayIterator>();
 
   constructor({ shard, model, clock }: EventReplayServiceOptions) {
     this.#model = model;
@@ -49,19 +49,19 @@ export class EventReplayService {
     }
   }
 
-  #start(options: WithTopicRef<ReplayOptions>): Replay {
+  #start(options: WithTopicRef<ReplayOptions>): EventReplayIterator {
     const { from = 0, to = KEY_U48_MAX + 1, startOffset = 0, partition, speed = 0 } = options;
     const { count = Number.POSITIVE_INFINITY } = options;
     const topic = this.#model.catalog.get(options.topic);
     const range = new ReplayRange(topic, { partition, from, to, startOffset });
-    return new Replay(this.#source, range, { speed, count });
+    return new EventReplayIterator(this.#source, range, { speed, count });
   }
 }
 
 class DecodedReplay implements AsyncIterator<StoredEvent, undefined> {
-  readonly #replay: Replay;
+  readonly #replay: EventReplayIterator;
 
-  constructor(replay: Replay) {
+  constructor(replay: EventReplayIterator) {
     this.#replay = replay;
   }
 

@@ -1,6 +1,6 @@
 /** Forwards the events model's notifications to the metrics and the warning log. */
 import { toCronosError } from "../../base/errors.ts";
-import type { EventsListener } from "../../models/events/topics/listener.ts";
+import type { EventMetricsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { WarningThrottle } from "../common/throttled-warnings.ts";
@@ -15,7 +15,7 @@ interface ListenerDependencies {
 export function createEventsModelListener(
   parts: ListenerDependencies,
   fireLag: DeliveryLagStats,
-): EventsListener {
+): EventMetricsListener {
   const { metrics, warn } = parts;
   const rare = new WarningThrottle(parts);
   return {

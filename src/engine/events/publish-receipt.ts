@@ -1,7 +1,7 @@
 /** Builds per-event publish receipts from the model's outcome. */
 import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
-import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
+import type { EventCountsByState } from "../../models/events/changes/event-state.ts";
 import type { PublishOutcome } from "../../models/events/publish/publish.ts";
 import type { IndexedReceipt } from "./encoded-events.ts";
 import type { PublishReceipt } from "./events-api.ts";
@@ -13,7 +13,7 @@ import type { PublishReceipt } from "./events-api.ts";
 export function buildPublishReceipt(
   list: EventList,
   outcome: PublishOutcome,
-  replaced?: ChangeCounts,
+  replaced?: EventCountsByState,
 ): PublishReceipt {
   const receipt = receiptAt(list, outcome, 0);
   if (replaced === undefined || replaced.changed === 0) return receipt;

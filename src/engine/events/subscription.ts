@@ -20,7 +20,7 @@ import { checkDelay } from "./check-delay.ts";
 import type { HandlerStartQueue } from "./handler-start-queue.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
-import { findOutcomeError } from "../../models/events/deliveries/delivery-outcome-writer.ts";
+import { findInvalidOutcomeError } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 
 /**
  * Prefetch as many events as the consumer handles in this time, which is much longer than the gap
@@ -313,7 +313,7 @@ class LocalEventDelivery implements InProgressDelivery {
   async postponeKey(delayMs: number): Promise<void> {
     checkDelay("Postpone delayMs", delayMs);
     const outcome = { ok: false, error: "", delayMs, isPostponed: true, postponesKey: true };
-    const invalid = findOutcomeError(this.#delivery, outcome);
+    const invalid = findInvalidOutcomeError(this.#delivery, outcome);
     if (invalid !== undefined) throw invalid;
     await this.#settle(() => outcome);
   }

@@ -5,14 +5,14 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { documentsPrefix } from "../../models/documents/rows.ts";
+import { documentModelKeyPrefix } from "../../models/documents/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "./rows.ts";
 
 export function blockDocumentWritesForRecovery(shard: Shard): void {
   if (rowsWithPrefix(shard.tip, preparedTransactionPrefix, 1).length === 0) return;
   const check = (row: Key): void => {
-    if (!row.startsWith(documentsPrefix)) return;
+    if (!row.startsWith(documentModelKeyPrefix)) return;
     throw new CronosError("UNAVAILABLE", "Cross-shard transactions are being recovered");
   };
   shard.crossShard = {

@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
-import { changeKey, documentRowPrefix, indexEntryPrefix } from "../../models/documents/rows.ts";
+import {
+  changeLogRowKey,
+  documentRowPrefix,
+  indexEntryPrefix,
+} from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, encodeNamespace, ROOT_PARENT_ID } from "../../models/namespaces/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
@@ -25,7 +29,7 @@ test("QuotaOwnerCache finds the namespace of each kind of row, also of one that 
   assert.deepEqual(own.map(ownerOf), ["team", "team", "team", "team"]);
   const others = [
     keys.expiry("k", 1),
-    changeKey(1),
+    changeLogRowKey(1),
     indexEntryPrefix(99),
     new ZMapKeyspace(6).row("k"),
   ];

@@ -10,7 +10,7 @@ import {
   bucketDefinitionRange,
   documentRowPrefix,
   indexEntryPrefix,
-  readBucketKey,
+  parseBucketDefinitionKey,
   vectorRowPrefix,
 } from "../../models/documents/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
@@ -54,7 +54,7 @@ export function kindOfRow(key: Key): QuotaRowKind | undefined {
 
 /** Returns the bucket's id followed by its indexes' ids, given the bucket's definition row. */
 export function bucketAndIndexIds(key: Key, value: Uint8Array): readonly number[] {
-  const { namespaceId, name } = readBucketKey(key);
+  const { namespaceId, name } = parseBucketDefinitionKey(key);
   const { id, indexes } = decodeBucket(asBuffer(value), namespaceId, name);
   return [id, ...indexes.map((index) => index.id)];
 }

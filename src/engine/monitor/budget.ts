@@ -2,7 +2,7 @@
  * Limits the time spent on one monitor request, and yields to the event loop between time slices.
  */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { IncrementalTally } from "../../models/events/monitor/tallies.ts";
+import type { IncrementalRowCounter } from "../../models/events/monitor/tallies.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
@@ -55,7 +55,7 @@ export class TimeBudget {
    * Scans rows until each tally (an incrementally computed count) is complete. Returns false if the
    * time budget runs out first.
    */
-  async complete(tallies: Iterable<IncrementalTally>): Promise<boolean> {
+  async complete(tallies: Iterable<IncrementalRowCounter>): Promise<boolean> {
     for (const tally of tallies) {
       while (!tally.isComplete) {
         tally.readNextSlice(this.#parts.shard.tip);
@@ -72,14 +72,14 @@ export class TimeBudget {
  */
 export class IncrementalCountRunner {
   readonly #parts: MonitorDependencies;
-  readonly #waiting = new Set<IncrementalTally>();
+  readonly #waiting = new Set<IncrementalRowCounter>();
 
   constructor(parts: MonitorDependencies) {
     this.#parts = parts;
   }
 
   /** Continues counting within the time budget. Returns true if all tallies are now complete. */
-  async read(tallies: readonly IncrementalTally[], budget: TimeBudget): Promise<boolean> {
+  async read(tallies: readonly IncrementalRowCounter[], budget: TimeBudget): Promise<boolean> {
     if (await budget.complete(tallies)) return true;
     const isIdle = this.#waiting.size === 0;
     for (const tally of tallies) this.#waiting.add(tally);

@@ -3,7 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
-import { changeDeadLetter } from "../../models/events/groups/dead-letters.ts";
+import { redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
 import { readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
@@ -261,7 +261,7 @@ function lettersStep(
         : ({ kind: "purged" } as const);
     for (const letter of letters) {
       const { history, results } = model;
-      changeDeadLetter(tx, { group: letter.group, letter, history, results }, how);
+      redriveOrPurgeDeadLetter(tx, { group: letter.group, letter, history, results }, how);
     }
   };
   return { scanned: slice.scanned, isOver: slice.isOver, cursor: { letters: slice.next }, change };

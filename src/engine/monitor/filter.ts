@@ -6,7 +6,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { DeadLetterScanQuery } from "../../models/events/monitor/dead-scan.ts";
-import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
+import { compileContentFilter } from "../../models/events/monitor/event-filter.ts";
 import type { ContentFilter } from "../../models/events/monitor/event-filter.ts";
 import { eventStates } from "../../models/events/monitor/event-scan.ts";
 import type { EventScanQuery, ScanOrder } from "../../models/events/monitor/event-scan.ts";
@@ -56,7 +56,7 @@ export function buildEventScan(
   const group = groups.find(({ name }) => name === filter.group);
   if (group === undefined && filter.group !== undefined) return undefined;
   const { states = eventStates, from = 0, to = KEY_U48_MAX + 1, order } = filter;
-  const matches = contentMatcher(filter);
+  const matches = compileContentFilter(filter);
   return { topic, groups, group, states: new Set(states), from, to, matches, order };
 }
 
@@ -66,7 +66,7 @@ export function buildDeadLetterScan(
   reverse: boolean,
 ): DeadLetterScanQuery {
   const { from = 0, to = KEY_U48_MAX + 1, error, pattern } = filter;
-  return { groups, from, to, error, pattern, matches: contentMatcher(filter), reverse };
+  return { groups, from, to, error, pattern, matches: compileContentFilter(filter), reverse };
 }
 
 /**

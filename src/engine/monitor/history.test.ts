@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
-import type { WatchNotice } from "../../models/events/history/topic-watchers.ts";
+import type { EventActivityNotice } from "../../models/events/history/topic-watchers.ts";
 
 const topic = "t";
 const DAY_MS = 86_400_000;
@@ -80,10 +80,10 @@ test("a flood of changes is recorded only in part", async (t) => {
 
 test("a watcher receives fired and settled events, and the number it missed", async (t) => {
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
-  const heard: WatchNotice[] = [];
+  const heard: EventActivityNotice[] = [];
   let ends = 0;
   const watcher = {
-    notice: (notice: WatchNotice) => void heard.push(notice),
+    notice: (notice: EventActivityNotice) => void heard.push(notice),
     ended: () => void ends++,
   };
   db.engine.monitors.of("global").watch(topic, watcher);

@@ -6,7 +6,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
-import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
+import { compileContentFilter } from "../../models/events/monitor/event-filter.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { deleteKeysAccessRequest, listKeysAccessRequest } from "../operations/key-requests.ts";
@@ -196,7 +196,7 @@ export class MonitoringSession {
     // Read permission is required too, because a filter's matches reveal the events' content.
     const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
     await this.#parts.reads().checkGroup(topicIdsOf(topics), filter);
-    contentMatcher(filter);
+    compileContentFilter(filter);
     if (at !== undefined) createRescheduleChange(at, clock.now());
     await this.#parts.shard.backpressure();
     const { namespaceId, userName } = this.#viewer;

@@ -4,7 +4,10 @@ import { nextCronInstant } from "../../models/events/schedules/cron.ts";
 import { readPastRuns } from "../../models/events/schedules/past-runs.ts";
 import type { PastRun } from "../../models/events/schedules/past-runs.ts";
 import { readSchedule } from "../../models/events/schedules/schedules.ts";
-import { eventResponseBytes, PageByteBudget } from "../../models/events/topics/page-size.ts";
+import {
+  estimateEventResponseBytes,
+  PageByteBudget,
+} from "../../models/events/topics/page-size.ts";
 import { scheduleKey, scheduleKeyName, scheduleKeyTopic } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -62,7 +65,7 @@ export function listSchedules(
 ): Promise<SchedulesPage<ListedSchedule>> {
   const byteBudget = new PageByteBudget();
   return pageOf(parts, { topics, query }, (schedule, key) => {
-    const fits = byteBudget.take(eventResponseBytes({ ...schedule, id: schedule.name }));
+    const fits = byteBudget.take(estimateEventResponseBytes({ ...schedule, id: schedule.name }));
     return fits ? withLastRun(parts.shard.tip, schedule, key) : undefined;
   });
 }

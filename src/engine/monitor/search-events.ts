@@ -10,9 +10,12 @@ import type {
   EventScanQuery,
   EventScanMatch,
   ScanCursor,
-  EventScanSlice,
+  EventScanProgress,
 } from "../../models/events/monitor/event-scan.ts";
-import { eventResponseBytes, PageByteBudget } from "../../models/events/topics/page-size.ts";
+import {
+  estimateEventResponseBytes,
+  PageByteBudget,
+} from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { resolvePageLimit } from "../common/page.ts";
 import type { Page, StoredEvent } from "../events/events-api.ts";
@@ -75,7 +78,7 @@ export class SearchPageBuilder<Event extends StoredEvent> {
     const item = { ...event, payload, payloadBytes: event.payload.length };
     const isTaken =
       this.items.length < this.#limit &&
-      this.#byteBudget.take(eventResponseBytes(item) + moreBytes);
+      this.#byteBudget.take(estimateEventResponseBytes(item) + moreBytes);
     if (isTaken) this.items.push(item);
     else this.isFull = true;
     return isTaken;
@@ -115,9 +118,9 @@ export async function searchEvents(
         const next = encodePageToken([topic.name, ...cursor]);
         return { items: page.items, next, scanned, complete: page.isFull || page.hasLimit };
       }
-      const known: EventScanSlice | false =
+      const known: EventScanProgress | false =
         cursor.length === 1 && cursor[0] === 0 && findByIndex(parts, scan, { id: query.id, page });
-      const slice: EventScanSlice =
+      const slice: EventScanProgress =
         known || scanEventSlice(shard.tip, scan, { open: model.dispatcher.open, cursor, take });
       scanned += slice.scanned;
       cursor = slice.next;
@@ -169,7 +172,7 @@ function findByIndex(
     id,
     page,
   }: { readonly id: string | undefined; readonly page: SearchPageBuilder<EventWithState> },
-): EventScanSlice | false {
+): EventScanProgress | false {
   if (id === undefined) return false;
   const { topic, groups, group, states, from, to, matches } = scan;
   const { places, hasMore } = findEventsById({ tip, view: tip }, model.dedup.index, { topic, id });

@@ -1,9 +1,9 @@
 /** Builds histograms of events by due time, for one or more topics. */
 import { FiredSequenceCache } from "../../models/events/monitor/fired-sequence-cache.ts";
-import { deadLetterTally, dueIndexTallies } from "../../models/events/monitor/tallies.ts";
+import { deadLetterCounter, pendingEventCounters } from "../../models/events/monitor/tallies.ts";
 import { binEdges } from "../../models/events/monitor/time-bins.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
-import { timelineOf } from "../../models/events/monitor/timeline.ts";
+import { readTopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -44,7 +44,7 @@ export class TimelineReader {
     const { shard, clock, model } = this.#parts;
     const budget = new TimeBudget(this.#parts, REQUEST_MS_MAX);
     const groups = topics.flatMap((topic) => nonPrivateGroupsOfTopic(model, topic));
-    const tallies = [...topics.flatMap(dueIndexTallies), ...groups.map(deadLetterTally)];
+    const tallies = [...topics.flatMap(pendingEventCounters), ...groups.map(deadLetterCounter)];
     const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#parts));
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);
@@ -55,7 +55,7 @@ export class TimelineReader {
         sequences.set(each.number, this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now));
       }
       const source = { topic, groups: nonPrivateGroupsOfTopic(model, topic), edges, sequences };
-      read.push({ topic: topic.name, ...timelineOf(shard.tip, source) });
+      read.push({ topic: topic.name, ...readTopicTimeline(shard.tip, source) });
       if (!(await budget.mayContinue())) break;
     }
     const complete = isCounted && groups.every(({ isIndexed }) => isIndexed);

@@ -6,9 +6,9 @@ import { findEventsById } from "../../models/events/dedup/find-event.ts";
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import { inspectStoredEvent } from "../../models/events/monitor/event-inspection.ts";
 import type { EventInspection } from "../../models/events/monitor/event-inspection.ts";
-import { deadLetterTally } from "../../models/events/monitor/tallies.ts";
+import { deadLetterCounter } from "../../models/events/monitor/tallies.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
-import type { TimedHistoryNote } from "../../models/events/topics/note.ts";
+import type { TimedEventHistoryEntry } from "../../models/events/topics/note.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Schedule } from "../events/events-api.ts";
@@ -58,7 +58,7 @@ export interface EventStateAndHistory {
   /** The event's current state, or undefined if it was cancelled or removed by retention. */
   readonly whereabouts: EventInspection | undefined;
   /** The event's history entries, oldest first. */
-  readonly history: readonly TimedHistoryNote[];
+  readonly history: readonly TimedEventHistoryEntry[];
 }
 
 export interface DeadLetterErrors {
@@ -172,7 +172,7 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
     const groups = matchingGroups(this.#parts.model, this.#find(ids), filter);
     const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
     const isCounted = await this.#tallies.read(
-      dying.map(deadLetterTally),
+      dying.map(deadLetterCounter),
       new TimeBudget(this.#parts),
     );
     const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);

@@ -1,7 +1,7 @@
 /** Computes the current status of topics, groups and their members. */
 import type { Group, GroupMember } from "../../models/events/groups/group.ts";
 import {
-  backlogOf,
+  sumPartitionBacklogs,
   earliestTime,
   readNextDueTime,
   partitionBacklog,
@@ -71,7 +71,7 @@ export function groupStatus({ shard: { tip } }: MonitorDependencies, group: Grou
   return {
     topic: group.topic.name,
     group: group.name,
-    ...backlogOf(group, parts),
+    ...sumPartitionBacklogs(group, parts),
     oldestDueAts,
     totals: { ...group.totals },
     lastAckAt: group.acknowledgedAt,

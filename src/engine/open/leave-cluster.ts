@@ -17,7 +17,7 @@ import type { StoredNodeState, ShutdownPosition } from "../../cluster/node-file.
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { isDivergedHistoryError } from "../../log/jetstream/local-history.ts";
-import { positionInStream } from "../../log/jetstream/position-in-stream.ts";
+import { findRecordPosition } from "../../log/jetstream/position-in-stream.ts";
 import { StreamFollower } from "../../log/jetstream/stream-follower.ts";
 import { createEmptyLogAfter } from "../../log/segments/begin-log.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
@@ -72,7 +72,7 @@ async function whereStopped(
   log: LogConnection["log"],
   index: number,
 ): Promise<ShutdownPosition> {
-  const request = positionInStream(log, clock, logIndex(index));
+  const request = findRecordPosition(log, clock, logIndex(index));
   const found = await awaitWithTimeout(clock, POSITION_TIMEOUT_MS, request).catch(() => undefined);
   // If the record's position is unknown, use the current time for it. Log time must never decrease,
   // and no other upper bound is known.
@@ -163,7 +163,7 @@ async function catchUp(
   { log: stream, logMadeAt }: LogConnection,
 ): Promise<ShutdownPosition> {
   if (!isSameStreamCreationTime(logMadeAt, state.log)) throw logMismatchError(path);
-  const { newest } = await positionInStream(stream, clock, base.appliedIndex);
+  const { newest } = await findRecordPosition(stream, clock, base.appliedIndex);
   return applyClusterLogUpTo(path, newest, { base, stream, disk, clock, memtableBytesMax });
 }
 

@@ -6,12 +6,12 @@
  * functions, because loading proved that it uses no commands, randomness or pcall().
  */
 import { must } from "../../base/assert.ts";
-import { compile } from "../../lua/compiler/compile.ts";
+import { compileLuaChunk } from "../../lua/compiler/compile.ts";
 import type { Arguments } from "../../lua/library/arguments.ts";
-import { createGlobals, strictTable } from "../../lua/library/globals.ts";
-import { call, protectedCall } from "../../lua/runtime/calls.ts";
+import { createGlobals, createStrictVariableTable } from "../../lua/library/globals.ts";
+import { callLuaValue, protectedCall } from "../../lua/runtime/calls.ts";
 import { chargeAllocation, chargeSteps } from "../../lua/runtime/meter.ts";
-import { toText } from "../../lua/runtime/numbers.ts";
+import { coerceToLuaString } from "../../lua/runtime/numbers.ts";
 import { LuaError, lazyPerRun } from "../../lua/runtime/state.ts";
 import { isFunction, noValues, readOnlyTable, Table } from "../../lua/runtime/values.ts";
 import type { Closure, NativeFunction, CallResults, Value } from "../../lua/runtime/values.ts";
@@ -53,8 +53,8 @@ interface Registration {
  */
 const registry = lazyPerRun<{ open?: Map<string, Registration> | undefined }>(() => ({}));
 
-const loadingGlobals = strictTable({
-  redis: strictTable({ ...loadTimeRedisLuaMembers, register_function: register }),
+const loadingGlobals = createStrictVariableTable({
+  redis: createStrictVariableTable({ ...loadTimeRedisLuaMembers, register_function: register }),
 });
 const callingGlobals = createGlobals({
   redis: readOnlyTable({ ...redisLuaMembers, register_function: register }),
@@ -77,9 +77,9 @@ export function parseLibrary(source: string): LuaFunctionLibrary {
 /** Compiles a library and returns its top-level chunk. Call it inside runLua(). */
 export function compileLibrary(source: string, globals = callingGlobals): Closure {
   const code = source.slice(source.indexOf("\n"));
-  const topLevel = protectedCall(() => compile(code, "user_function", globals));
+  const topLevel = protectedCall(() => compileLuaChunk(code, "user_function", globals));
   if (!(topLevel instanceof LuaError)) return topLevel;
-  throw invalidScriptError(`Error compiling function: ${toText(topLevel.value)}`);
+  throw invalidScriptError(`Error compiling function: ${coerceToLuaString(topLevel.value)}`);
 }
 
 /** Returns a native function that instantiates the library afresh and calls the named function. */
@@ -92,7 +92,7 @@ export function createFunctionEntryPoint(topLevel: Closure, name: string): Nativ
     redis.warn = undefined;
     const { callback } = must(registeredBy(topLevel).get(name.toLowerCase()));
     redis.warn = warn;
-    return call(callback, args);
+    return callLuaValue(callback, args);
   };
 }
 
@@ -129,7 +129,7 @@ function findNameError(name: string): string | undefined {
 
 function registeredBy(topLevel: Closure): ReadonlyMap<string, Registration> {
   const found = (registry().open = new Map<string, Registration>());
-  call(topLevel, []);
+  callLuaValue(topLevel, []);
   registry().open = undefined;
   return found;
 }
@@ -152,7 +152,8 @@ function register(args: Arguments): CallResults {
 
 function fromPositional([first, callback]: Arguments): Registration {
   const name =
-    toText(first) ?? throwRedisError(`first argument to ${registerName} must be a string`);
+    coerceToLuaString(first) ??
+    throwRedisError(`first argument to ${registerName} must be a string`);
   if (!isFunction(callback))
     throwRedisError(`second argument to ${registerName} must be a function`);
   return { info: { name, flags: [] }, callback };
@@ -171,7 +172,7 @@ function fromNamed([fields]: Arguments): Registration {
   const textField = (field: string): string | undefined => {
     const value = fields.get(field);
     if (value === undefined) return undefined;
-    return toText(value) ?? throwRedisError(`${field} ${given} must be a string`);
+    return coerceToLuaString(value) ?? throwRedisError(`${field} ${given} must be a string`);
   };
   const name = textField("function_name");
   const description = textField("description");
@@ -192,7 +193,7 @@ function flagsIn(list: Value): readonly string[] {
   }
   chargeSteps(list.items.length * knownScriptFlags.length);
   const given = list.items.map((item) =>
-    toText(item)?.slice(0, FUNCTION_NAME_BYTES_MAX).toLowerCase(),
+    coerceToLuaString(item)?.slice(0, FUNCTION_NAME_BYTES_MAX).toLowerCase(),
   );
   if (!given.every((flag = "") => knownScriptFlags.includes(flag)))
     throwRedisError("unknown flag given");

@@ -11,7 +11,12 @@ import {
   requireStackSpace,
   chargeSteps,
 } from "../../lua/runtime/meter.ts";
-import { truncateAtNul, formatNumber, toNumber, toText } from "../../lua/runtime/numbers.ts";
+import {
+  truncateAtNul,
+  formatNumber,
+  coerceToLuaNumber,
+  coerceToLuaString,
+} from "../../lua/runtime/numbers.ts";
 import { LuaError, lazyPerRun } from "../../lua/runtime/state.ts";
 import { noValues, Table } from "../../lua/runtime/values.ts";
 import type { CallResults, Value } from "../../lua/runtime/values.ts";
@@ -74,14 +79,14 @@ export const redisLuaMembers: Readonly<Record<string, Value>> = {
   status_reply: (args) => withText(args, (text) => new Table().set("ok", text)),
   sha1hex: (args) => {
     if (args.length !== 1) throwRedisError("wrong number of arguments");
-    const text = toText(args[0]) ?? "";
+    const text = coerceToLuaString(args[0]) ?? "";
     chargeSteps(COMMAND_STEPS + (text.length >> 2));
     chargeAllocation(WORD_BYTES);
     return sha1Hex(text);
   },
   setresp: (args) => {
     if (args.length !== 1) throwRedisError("redis.setresp() requires one argument.");
-    const version = toNumber(args[0]);
+    const version = coerceToLuaNumber(args[0]);
     if (version !== 2 && version !== 3) throwRedisError("RESP version must be 2 or 3.");
     currentRedisLuaState().version = version;
     return noValues;
@@ -89,7 +94,7 @@ export const redisLuaMembers: Readonly<Record<string, Value>> = {
   // The following are no-ops, because every write is replicated and there is no debugger.
   set_repl: (args) => {
     if (args.length !== 1) throwRedisError("redis.set_repl() requires two arguments.");
-    if (((toNumber(args[0]) ?? 0) & ~3) === 0) return noValues;
+    if (((coerceToLuaNumber(args[0]) ?? 0) & ~3) === 0) return noValues;
     return throwRedisError(
       "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
     );
@@ -165,13 +170,15 @@ function errorReply(given: string): Table {
 function log([first, ...parts]: Arguments): CallResults {
   if (parts.length === 0) throwRedisError("redis.log() requires two arguments or more.");
   const level = Math.trunc(
-    toNumber(first) ?? throwRedisError("First argument must be a number (log level)."),
+    coerceToLuaNumber(first) ?? throwRedisError("First argument must be a number (log level)."),
   );
   if (!(level >= 0 && level <= LOG_WARNING)) throwRedisError("Invalid debug level.");
   if (level < LOG_WARNING) return noValues;
   chargeSteps(COMMAND_STEPS * parts.length);
   requireStackSpace();
-  const text = parts.flatMap((part) => toText(part)?.slice(0, LOGGED_BYTES_MAX) ?? []).join(" ");
+  const text = parts
+    .flatMap((part) => coerceToLuaString(part)?.slice(0, LOGGED_BYTES_MAX) ?? [])
+    .join(" ");
   currentRedisLuaState().warn?.(Buffer.from(text.slice(0, LOGGED_BYTES_MAX), "latin1").toString());
   return noValues;
 }

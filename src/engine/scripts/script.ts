@@ -2,11 +2,11 @@
  * Compiles and calls a script as Redis does, with its shebang line, KEYS, ARGV and error messages.
  */
 import { CronosError } from "../../base/errors.ts";
-import { compile } from "../../lua/compiler/compile.ts";
+import { compileLuaChunk } from "../../lua/compiler/compile.ts";
 import { tostring } from "../../lua/library/base.ts";
 import { createGlobals } from "../../lua/library/globals.ts";
-import { call, protectedCall } from "../../lua/runtime/calls.ts";
-import { toText } from "../../lua/runtime/numbers.ts";
+import { callLuaValue, protectedCall } from "../../lua/runtime/calls.ts";
+import { coerceToLuaString } from "../../lua/runtime/numbers.ts";
 import { LuaError } from "../../lua/runtime/state.ts";
 import { firstResult, readOnlyTable, Table } from "../../lua/runtime/values.ts";
 import type { Closure, NativeFunction, Value } from "../../lua/runtime/values.ts";
@@ -42,9 +42,11 @@ export function compileScript(source: string, sha: string): CompiledLuaScript {
   const start = source.startsWith("#!") ? source.indexOf("\n") : 0;
   if (start < 0) throw invalidScriptError("Invalid script shebang");
   const flags = start === 0 ? undefined : flagsOf(source.slice(0, start));
-  const main = protectedCall(() => compile(source.slice(start), "user_script", globals));
+  const main = protectedCall(() => compileLuaChunk(source.slice(start), "user_script", globals));
   if (!(main instanceof LuaError)) return { sha, source, flags, main };
-  throw invalidScriptError(`Error compiling script (new function): ${toText(main.value)}`);
+  throw invalidScriptError(
+    `Error compiling script (new function): ${coerceToLuaString(main.value)}`,
+  );
 }
 
 export function invalidScriptError(message: string): CronosError {
@@ -67,8 +69,9 @@ function flagsOf(shebang: string): readonly string[] {
 }
 
 export function luaErrorMessage({ value }: LuaError): string {
-  const text = value instanceof Table ? value.get("err") : `ERR ${toText(tostring([value]))}`;
-  return toText(text) ?? "ERR unknown error";
+  const text =
+    value instanceof Table ? value.get("err") : `ERR ${coerceToLuaString(tostring([value]))}`;
+  return coerceToLuaString(text) ?? "ERR unknown error";
 }
 
 /** Runs a script. An uncaught Lua error is returned as {err = text}. Call it inside runLua(). */
@@ -80,7 +83,9 @@ export function callScript(
   const tables = [new Table(keys.slice()), new Table(args.slice())];
   globals.set("KEYS", tables[0]).set("ARGV", tables[1]);
   try {
-    const outcome = protectedCall(() => call(main, functionName === undefined ? [] : tables));
+    const outcome = protectedCall(() =>
+      callLuaValue(main, functionName === undefined ? [] : tables),
+    );
     if (!(outcome instanceof LuaError)) return firstResult(outcome);
     const { value, site } = outcome;
     const isCounted = value instanceof Table && value.get(skipErrorStatsFieldName);

@@ -5,8 +5,8 @@
 import { getHeapStatistics } from "node:v8";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/compiler/parse.ts";
-import { LimitExceeded } from "../../lua/runtime/meter.ts";
-import type { ResourceGauges, ScriptLimits } from "../../lua/runtime/meter.ts";
+import { ScriptLimitExceeded } from "../../lua/runtime/meter.ts";
+import type { TimeAndHeapGauges, ScriptLimits } from "../../lua/runtime/meter.ts";
 import { runLua } from "../../lua/runtime/state.ts";
 import type { Value } from "../../lua/runtime/values.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -86,7 +86,7 @@ export class LuaScriptService {
   });
   readonly #shard: Shard;
   readonly #random: Random;
-  readonly #gauges: ResourceGauges;
+  readonly #gauges: TimeAndHeapGauges;
   readonly #warnings: WarningThrottle;
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */
@@ -200,7 +200,7 @@ export class LuaScriptService {
     try {
       return runLua({ limits, gauges: this.#gauges, seed }, work);
     } catch (error) {
-      throw error instanceof LimitExceeded ? limitError(error, this.#limits) : error;
+      throw error instanceof ScriptLimitExceeded ? limitError(error, this.#limits) : error;
     }
   }
 
@@ -280,7 +280,7 @@ function limitsOf(settings: EngineSettings): ScriptLimits {
   };
 }
 
-function limitError({ limit }: LimitExceeded, limits: ScriptLimits): CronosError {
+function limitError({ limit }: ScriptLimitExceeded, limits: ScriptLimits): CronosError {
   const reasons = {
     steps: `it took more than ${limits.steps} steps (--script-max-steps)`,
     memoryBytes: `it needed more than ${limits.memoryBytes} bytes (--script-max-memory)`,

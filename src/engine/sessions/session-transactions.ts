@@ -5,9 +5,9 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import {
-  findOutcome,
-  recordCommitted,
-  findOutcomeOrAbort,
+  findCommitOutcome,
+  recordTokenCommitted,
+  findOutcomeOrAbortToken,
   TOKEN_OVERHEAD_BYTES,
 } from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
@@ -117,7 +117,7 @@ export class SessionTransactionManager {
     this.#session.useTransaction(undefined);
     try {
       if (token !== undefined && transaction.hasWrites) {
-        transaction.atCommit((tx) => void recordCommitted(tx, token), TOKEN_OVERHEAD_BYTES);
+        transaction.atCommit((tx) => void recordTokenCommitted(tx, token), TOKEN_OVERHEAD_BYTES);
       }
       return await transaction.commit(through);
     } catch (error) {
@@ -147,8 +147,8 @@ export class SessionTransactionManager {
   async outcomeOf(token: Key): Promise<CommitOutcome> {
     const { shard } = this.#parts;
     // Try a read first, which also works while the database is read-only.
-    const known = findOutcome(shard.current, token, shard.now);
-    return known ?? (await shard.execute((tx) => findOutcomeOrAbort(tx, token)));
+    const known = findCommitOutcome(shard.current, token, shard.now);
+    return known ?? (await shard.execute((tx) => findOutcomeOrAbortToken(tx, token)));
   }
 
   /** Rolls back the transaction. The reply still waits until the data that it read is durable. */

@@ -15,7 +15,7 @@ import type { Retry } from "../../engine/events/results-api.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
 import type { Workflow } from "../../engine/library/workflows-api.ts";
 import { retryPolicyShape } from "../../engine/operations/event-argument-shapes.ts";
-import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
+import { EVENT_ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { workflowShape } from "../job-arguments.ts";
 import type { FieldAndSchema } from "../json-values.ts";
@@ -104,9 +104,9 @@ export function workflowInputFieldAndSchema({
  */
 export function stepIdempotencyKey({ workflow, id }: WorkflowRunRef, step: string): string {
   const key = [workflow, id, step].map(encodeURIComponent).join("/");
-  if (key.length <= ID_CHARACTERS_MAX) return key;
+  if (key.length <= EVENT_ID_CHARACTERS_MAX) return key;
   const hash = createHash("sha256").update(key).digest("hex").slice(0, 32);
-  return `${key.slice(0, ID_CHARACTERS_MAX - hash.length - 1)}#${hash}`;
+  return `${key.slice(0, EVENT_ID_CHARACTERS_MAX - hash.length - 1)}#${hash}`;
 }
 
 function checked(plan: StepRequest & { readonly kind: "step" | "transact" }): StepRequest {

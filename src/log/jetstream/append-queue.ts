@@ -30,7 +30,7 @@ import { sleep } from "../../ports/sleep.ts";
 import { SEQUENCES_PER_FENCE } from "./fence.ts";
 import { decodeRecordMessage, streamCorruptionError } from "./message.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
-import { fencedError } from "./take-over.ts";
+import { writerFencedError } from "./take-over.ts";
 
 /** The delay between resends. The maximum bounds how long appends stay paused after an election. */
 const backoff = { firstMs: 20, maxMs: 250 };
@@ -273,7 +273,7 @@ export class AppendQueue {
     message: StreamMessage,
   ): CronosError | undefined {
     const { stream, fence, epoch } = this.#options;
-    if (message.fence !== fence) return fencedError(stream, { epoch });
+    if (message.fence !== fence) return writerFencedError(stream, { epoch });
     try {
       if (decodeRecordMessage(stream, message).crc === record.crc) return undefined;
     } catch (error) {

@@ -9,7 +9,7 @@ import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { streamCorruptionError } from "./message.ts";
-import { feedSilenceMsMax } from "./shard-stream.ts";
+import { FEED_SILENCE_MS_MAX } from "./shard-stream.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 
 /** How long a read of an expected message is retried; a failover takes up to 10 s. */
@@ -81,7 +81,7 @@ async function* feedMessages(
   const feed = stream.follow(from);
   try {
     for (let next = from, quiet = 0; next <= to;) {
-      const messages = await awaitWithTimeout(clock, feedSilenceMsMax, feed.next()).catch(
+      const messages = await awaitWithTimeout(clock, FEED_SILENCE_MS_MAX, feed.next()).catch(
         () => undefined,
       );
       quiet = messages?.length === 0 ? quiet + 1 : 0;

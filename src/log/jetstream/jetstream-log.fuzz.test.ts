@@ -19,7 +19,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { Log } from "../log.ts";
 import { openJetstreamLog } from "./jetstream-log.ts";
-import { SplittingStream } from "./splitting-stream.ts";
+import { MessageSplittingStream } from "./splitting-stream.ts";
 
 /**
  * An unacknowledged append is "failed" if the log then recovered or was fenced, and otherwise
@@ -117,7 +117,7 @@ async function untilSettled(world: World, work: Promise<unknown>): Promise<void>
   await settled;
 }
 
-function connect(world: World, faults: StreamFaults): SplittingStream {
+function connect(world: World, faults: StreamFaults): MessageSplittingStream {
   const { clock, random } = world;
   const open = (stream: SimulatedStream) => {
     const connection = Object.assign(stream.connect({ clock, random, faults }), { dataBytesMax });
@@ -126,7 +126,7 @@ function connect(world: World, faults: StreamFaults): SplittingStream {
   };
   const parts = open(world.parts);
   const source = { open: async () => parts, exists: async () => true };
-  return new SplittingStream(open(world.stream), source, clock);
+  return new MessageSplittingStream(open(world.stream), source, clock);
 }
 
 async function lead(

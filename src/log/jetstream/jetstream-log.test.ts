@@ -8,7 +8,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import type { Log, LogAppend } from "../log.ts";
+import type { Log, LogRecordToAppend } from "../log.ts";
 import { openJetstreamLog } from "./jetstream-log.ts";
 
 const clock = new SimulatedClock();
@@ -25,7 +25,7 @@ async function open(stream: SimulatedStream, leadership = 1): Promise<Opened> {
   return { log: await untilSettled(clock, openJetstreamLog(options)), connection };
 }
 
-function recordOf(index: number): LogAppend {
+function recordOf(index: number): LogRecordToAppend {
   const chunks = [Buffer.from("body "), Buffer.from(String(index))];
   return { index: logIndex(index), time: index * 10, epoch: epoch(1), chunks };
 }

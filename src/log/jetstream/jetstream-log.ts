@@ -21,7 +21,7 @@ import type { Epoch, LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import { sleep } from "../../ports/sleep.ts";
-import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
+import type { Log, LogRecordToAppend, LogRecord, LogStats } from "../log.ts";
 import { chunksByteLength, encodeRecordHeader, recordHeaderBytes } from "../record.ts";
 import { RECORD_BODY_BYTES_MAX } from "../segments/segment-appender.ts";
 import { AppendQueue } from "./append-queue.ts";
@@ -40,10 +40,10 @@ import {
 import type { LocalRecordHistory } from "./local-history.ts";
 import { readRecords } from "./read-records.ts";
 import type { ShardStream } from "./shard-stream.ts";
-import { endOfLog } from "./stream-tail.ts";
+import { lastRecordIndexAndCrc } from "./stream-tail.ts";
 import type { RecordIndexAndCrc } from "./stream-tail.ts";
 import { takeOverStream } from "./take-over.ts";
-import type { WriterClaim, ClaimedStreamTail } from "./take-over.ts";
+import type { StreamTakeoverRequest, ClaimedStreamTail } from "./take-over.ts";
 
 /** How long close() waits for appends whose outcome is still unknown. */
 const closeMsMax = 5_000;
@@ -86,7 +86,7 @@ export async function openJetstreamLog(options: JetstreamLogOptions): Promise<Je
   // Fail if the stream lacks records that this node has. A lagging server cannot be the cause,
   // because the reply included the fence that we just wrote.
   if (own && found === "shorter")
-    throw streamEndsEarlyError(stream, own.index, endOfLog(tail).index);
+    throw streamEndsEarlyError(stream, own.index, lastRecordIndexAndCrc(tail).index);
   if (tail.head !== undefined && found !== "trimmed") history?.add(recordIdentityOf(tail.head));
   return new JetstreamLog(options, tail, runs);
 }
@@ -106,12 +106,12 @@ class JetstreamLog implements JetstreamBackedLog {
   #tipCrc: number;
   #tipIndex: number;
   #broken: CronosError | undefined;
-  #claim: WriterClaim | undefined;
+  #claim: StreamTakeoverRequest | undefined;
   #isClosed = false;
   #syncCount = 0;
 
   constructor(options: JetstreamLogOptions, tail: ClaimedStreamTail, runs: RecordSequenceMap) {
-    const { index, crc } = endOfLog(tail);
+    const { index, crc } = lastRecordIndexAndCrc(tail);
     this.#options = options;
     this.#runs = runs;
     this.batchBytesMax = options.stream.dataBytesMax - recordHeaderBytes;
@@ -138,7 +138,7 @@ class JetstreamLog implements JetstreamBackedLog {
     return this.#head.epoch;
   }
 
-  async append(record: LogAppend): Promise<void> {
+  async append(record: LogRecordToAppend): Promise<void> {
     this.#assertOpen();
     if (this.#broken !== undefined) throw this.#broken;
     assert(
@@ -296,7 +296,7 @@ class JetstreamLog implements JetstreamBackedLog {
    */
   #assertSameHead(tail: ClaimedStreamTail): void {
     const { stream } = this.#options;
-    const { index, crc } = endOfLog(tail);
+    const { index, crc } = lastRecordIndexAndCrc(tail);
     if (index > this.#head.index) {
       const problem = `Record ${index}, whose append had failed, is in stream ${stream.name}`;
       const details = { stream: stream.name, index };

@@ -16,7 +16,7 @@ import { fetchMessage } from "./fetch-message.ts";
 import { decodeRecordMessage } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
-import { endOfLog, readTail } from "./stream-tail.ts";
+import { lastRecordIndexAndCrc, readStreamTail } from "./stream-tail.ts";
 import type { RecordIndexAndCrc, StreamTail } from "./stream-tail.ts";
 
 /** Identifies a record that a node has received, by index and checksum. */
@@ -65,7 +65,7 @@ export async function compareHistoryWithStream(
   seen: StreamWithTailState,
 ): Promise<StreamHistoryComparison> {
   const { stream, clock, tail, runs } = seen;
-  const end = endOfLog(tail);
+  const end = lastRecordIndexAndCrc(tail);
   if (end.index < own.index) {
     // Fail if the stream has a fence that is newer than the missing record. A server that only lags
     // would lack that fence too.
@@ -88,7 +88,7 @@ export async function compareHistoryWithStream(
 
 /** Returns whether the stream contains this record or has trimmed it, according to one server. */
 export async function streamHasRecord(stream: ShardStream, clock: Clock, own: RecordIdentity) {
-  const tail = await readTail(stream, clock);
+  const tail = await readStreamTail(stream, clock);
   const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
   try {
     return (await compareHistoryWithStream(own, { stream, clock, tail, runs })) !== "shorter";

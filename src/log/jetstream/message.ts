@@ -8,7 +8,7 @@
  * Every message is checked here, so other code sees only verified data.
  */
 import { CronosError } from "../../base/errors.ts";
-import { describeChainMismatch, decodeRecord } from "../record.ts";
+import { describeRecordChainMismatch, decodeRecord } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import { decodeFence } from "./fence.ts";
 import type { WriterFence } from "./fence.ts";
@@ -54,7 +54,7 @@ export function findRecordChainError(
   record: StreamRecord,
   before: StreamRecord,
 ): string | undefined {
-  return describeChainMismatch(record, { index: before.record.index, crc: before.crc });
+  return describeRecordChainMismatch(record, { index: before.record.index, crc: before.crc });
 }
 
 /** Returns whether the message claims to be a fence; decodeFenceMessage() verifies it. */

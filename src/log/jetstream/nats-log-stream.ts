@@ -8,7 +8,7 @@ import { NatsShardStream } from "./nats-shard-stream.ts";
 import type { NatsStreamOptions } from "./nats-shard-stream.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "./shard-stream.ts";
 import type { ShardStream } from "./shard-stream.ts";
-import { SplittingStream } from "./splitting-stream.ts";
+import { MessageSplittingStream } from "./splitting-stream.ts";
 import { streamNameOf } from "./stream-config.ts";
 
 export interface NatsLogStream {
@@ -30,6 +30,6 @@ export async function openNatsLogStream(
     const { streams } = await jetstreamManager(connection, { timeout, checkAPI: false });
     return streams.info(streamNameOf(shard, options)).then(Boolean, () => false);
   };
-  const stream = new SplittingStream(log, { open, exists }, new RealClock());
+  const stream = new MessageSplittingStream(log, { open, exists }, new RealClock());
   return { stream, madeAt: log.madeAt };
 }

@@ -12,7 +12,7 @@ const MAGIC = 0x31504443;
 const HEADER_BYTES = 8;
 const SEQUENCE_BYTES = 8;
 
-export function encodePartsReference(sequences: readonly number[]): Buffer {
+export function encodeSplitMessageRef(sequences: readonly number[]): Buffer {
   const bytes = Buffer.alloc(HEADER_BYTES + sequences.length * SEQUENCE_BYTES);
   bytes.writeUInt32LE(MAGIC, 4);
   for (const [at, sequence] of sequences.entries()) {
@@ -25,13 +25,13 @@ export function encodePartsReference(sequences: readonly number[]): Buffer {
 /**
  * Returns whether a message is a valid reference. A corrupt one fails later, when read as a record.
  */
-export function isPartsReference({ data }: Pick<StreamMessage, "data">): boolean {
+export function isSplitMessageRef({ data }: Pick<StreamMessage, "data">): boolean {
   if (data.length <= HEADER_BYTES || data.readUInt32LE(4) !== MAGIC) return false;
   return data.length % SEQUENCE_BYTES === 0 && data.readUInt32LE(0) === crc32(data.subarray(4));
 }
 
-/** Returns the sequences of the parts. The caller must check isPartsReference() first. */
-export function decodePartsReference(bytes: Buffer): number[] {
+/** Returns the sequences of the parts. The caller must check isSplitMessageRef() first. */
+export function decodeSplitMessageRef(bytes: Buffer): number[] {
   const sequences: number[] = [];
   for (let at = HEADER_BYTES; at < bytes.length; at += SEQUENCE_BYTES) {
     sequences.push(Number(bytes.readBigUInt64LE(at)));

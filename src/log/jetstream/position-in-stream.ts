@@ -7,9 +7,9 @@ import { loadRecordSequenceMapFromTail } from "./fenced-runs.ts";
 import { decodeRecordMessage } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
-import { endOfLog, readTail } from "./stream-tail.ts";
+import { lastRecordIndexAndCrc, readStreamTail } from "./stream-tail.ts";
 
-export interface StreamPosition {
+export interface RecordPositionLookup {
   /** The record's position, or undefined if the record was trimmed or never written. */
   readonly position: LogPosition | undefined;
   /** The index of the stream's newest record. */
@@ -19,13 +19,13 @@ export interface StreamPosition {
 /**
  * Returns the position of record `index` and the newest index. Throws CORRUPTION or UNAVAILABLE.
  */
-export async function positionInStream(
+export async function findRecordPosition(
   stream: ShardStream,
   clock: Clock,
   index: LogIndex,
-): Promise<StreamPosition> {
-  const tail = await readTail(stream, clock);
-  const newest = endOfLog(tail).index;
+): Promise<RecordPositionLookup> {
+  const tail = await readStreamTail(stream, clock);
+  const newest = lastRecordIndexAndCrc(tail).index;
   if (tail.head?.record.index === index) return { position: positionOf(tail.head), newest };
   const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
   if (runs === undefined || index < runs.first || index > newest) {

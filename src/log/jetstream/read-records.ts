@@ -24,7 +24,7 @@ export async function* readRecords(
   let next = logIndex(from > runs.first ? from - 1 : from);
   let before: StreamRecord | undefined;
   for (;;) {
-    if (next < runs.first) throw trimmed(stream, next, runs.first);
+    if (next < runs.first) throw trimmedError(stream, next, runs.first);
     if (next > to) return;
     const run = runs.runOf(next);
     const last = logIndex(Math.min(to, runs.lastOf(run) ?? to));
@@ -43,21 +43,21 @@ export async function* readRecords(
 
 function positionProblem(
   record: StreamRecord,
-  place: {
+  expected: {
     readonly before: StreamRecord | undefined;
     readonly index: LogIndex;
     readonly fence: number;
   },
 ): string | undefined {
-  if (record.fence !== place.fence) {
-    return `record was written under the fence at ${record.fence}, not ${place.fence}`;
+  if (record.fence !== expected.fence) {
+    return `record was written under the fence at ${record.fence}, not ${expected.fence}`;
   }
-  if (place.before !== undefined) return findRecordChainError(record, place.before);
-  if (record.record.index === place.index) return undefined;
-  return `index is ${record.record.index}, not ${place.index}`;
+  if (expected.before !== undefined) return findRecordChainError(record, expected.before);
+  if (record.record.index === expected.index) return undefined;
+  return `index is ${record.record.index}, not ${expected.index}`;
 }
 
-function trimmed(stream: ShardStream, from: LogIndex, first: LogIndex): CronosError {
+function trimmedError(stream: ShardStream, from: LogIndex, first: LogIndex): CronosError {
   return new CronosError(
     "OUT_OF_RANGE",
     `Cannot read record ${from} of stream ${stream.name}: trimmed, the oldest is ${first}`,

@@ -43,7 +43,7 @@ export interface StreamState {
 export const NATS_REQUEST_TIMEOUT_MS = 1_000;
 
 /** A feed that is silent for this long is abandoned. A healthy idle feed replies every 2 s. */
-export const feedSilenceMsMax = 6_000;
+export const FEED_SILENCE_MS_MAX = 6_000;
 
 /** Reads a stream's messages in batches as they arrive. */
 export interface MessageFeed {
@@ -60,7 +60,8 @@ export interface MessageFeed {
 export interface ShardStream {
   readonly name: string;
   /**
-   * The maximum size of one message's `data`. A SplittingStream accepts larger data and splits it.
+   * The maximum size of one message's `data`. A MessageSplittingStream accepts larger data and
+   * splits it.
    */
   readonly dataBytesMax: number;
   /** Returns whether the connection is permanently closed. */

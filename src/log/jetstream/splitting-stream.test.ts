@@ -5,7 +5,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { SplittingStream } from "./splitting-stream.ts";
+import { MessageSplittingStream } from "./splitting-stream.ts";
 
 const large = "0123456789".repeat(5);
 
@@ -17,7 +17,7 @@ class World {
   isCreated = false;
   mayCreate = true;
 
-  connect(): SplittingStream {
+  connect(): MessageSplittingStream {
     const { clock } = this;
     const options = { clock, random: new SeededRandom(1), faults: noFaults };
     const small = (stream: SimulatedStream) => {
@@ -29,21 +29,21 @@ class World {
       return small(this.parts);
     };
     const exists = async () => this.isCreated;
-    return new SplittingStream(small(this.log), { open, exists }, clock);
+    return new MessageSplittingStream(small(this.log), { open, exists }, clock);
   }
 
   run<T>(work: Promise<T>): Promise<T> {
     return untilSettled(this.clock, work);
   }
 
-  async publish(stream: SplittingStream, ...texts: string[]): Promise<string[]> {
+  async publish(stream: MessageSplittingStream, ...texts: string[]): Promise<string[]> {
     const next = this.log.lastSequence + 1;
     const sent = texts.map((text, at) => stream.publish(next + at, 9, Buffer.from(text)));
     return (await this.run(Promise.all(sent))).map(({ kind }) => kind);
   }
 }
 
-test("SplittingStream creates no stream of parts for small messages", async () => {
+test("MessageSplittingStream creates no stream of parts for small messages", async () => {
   const world = new World();
   const stream = world.connect();
   assert.deepEqual(await world.publish(stream, "a", "x".repeat(20)), ["stored", "stored"]);
@@ -51,7 +51,7 @@ test("SplittingStream creates no stream of parts for small messages", async () =
   assert.equal(world.isCreated, false);
 });
 
-test("SplittingStream keeps the order, and readers get whole messages", async () => {
+test("MessageSplittingStream keeps the order, and readers get whole messages", async () => {
   const world = new World();
   const texts = ["a", large, `${large}!`, "b", "c"];
   assert.deepEqual(new Set(await world.publish(world.connect(), ...texts)), new Set(["stored"]));
@@ -68,7 +68,7 @@ test("SplittingStream keeps the order, and readers get whole messages", async ()
   }
 });
 
-test("SplittingStream counts parts, and a later writer trims them with the log", async () => {
+test("MessageSplittingStream counts parts, and a later writer trims them with the log", async () => {
   const world = new World();
   const writer = world.connect();
   await world.publish(writer, large, large, "a");
@@ -80,14 +80,14 @@ test("SplittingStream counts parts, and a later writer trims them with the log",
   assert.equal((await world.run(next.state())).bytes, 1);
 });
 
-test("SplittingStream removes the parts of a message that does not fit", async () => {
+test("MessageSplittingStream removes the parts of a message that does not fit", async () => {
   const world = new World();
   world.parts.isFull = (bytes) => world.parts.bytes + bytes > 45;
   assert.deepEqual(await world.publish(world.connect(), large, "a"), ["refused", "out of turn"]);
   assert.deepEqual([world.log.lastSequence, world.parts.bytes], [0, 0]);
 });
 
-test("SplittingStream refuses a large message if the stream cannot be created", async () => {
+test("MessageSplittingStream refuses a large message if the stream cannot be created", async () => {
   const world = new World();
   const stream = world.connect();
   world.mayCreate = false;
@@ -95,7 +95,7 @@ test("SplittingStream refuses a large message if the stream cannot be created", 
   assert.deepEqual(await world.publish(stream, "a"), ["stored"]);
 });
 
-test("SplittingStream reports parts that are lost or belong to another message", async () => {
+test("MessageSplittingStream reports parts that are lost or belong to another message", async () => {
   const world = new World();
   await world.publish(world.connect(), large);
   const read = () => world.run(world.connect().get(1, "any"));

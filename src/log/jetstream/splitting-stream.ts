@@ -8,7 +8,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { isPartsReference } from "./parts-reference.ts";
+import { isSplitMessageRef } from "./parts-reference.ts";
 import type {
   MessageFeed,
   PublishOutcome,
@@ -17,9 +17,9 @@ import type {
   StreamState,
 } from "./shard-stream.ts";
 import { MessagePartStore } from "./stored-parts.ts";
-import type { PartsStreamOpener } from "./stored-parts.ts";
+import type { MessagePartStreamOpener } from "./stored-parts.ts";
 
-export class SplittingStream implements ShardStream {
+export class MessageSplittingStream implements ShardStream {
   readonly name: string;
   readonly dataBytesMax: number;
   readonly #stream: ShardStream;
@@ -33,7 +33,7 @@ export class SplittingStream implements ShardStream {
    */
   readonly #joining = new Map<number, Promise<StreamMessage | null>>();
 
-  constructor(stream: ShardStream, parts: PartsStreamOpener, clock: Clock) {
+  constructor(stream: ShardStream, parts: MessagePartStreamOpener, clock: Clock) {
     this.name = stream.name;
     this.dataBytesMax = stream.dataBytesMax;
     this.#stream = stream;
@@ -60,11 +60,13 @@ export class SplittingStream implements ShardStream {
 
   async get(sequence: number, from: "any" | "leader"): Promise<StreamMessage | null> {
     const message = await this.#stream.get(sequence, from);
-    return message !== null && isPartsReference(message) ? this.#join(message) : message;
+    return message !== null && isSplitMessageRef(message) ? this.#join(message) : message;
   }
 
   follow(sequence: number): MessageFeed {
-    return new JoiningFeed(this.#stream.follow(sequence), (reference) => this.#join(reference));
+    return new ReassemblingFeed(this.#stream.follow(sequence), (reference) =>
+      this.#join(reference),
+    );
   }
 
   async state(): Promise<StreamState> {
@@ -104,7 +106,7 @@ type Join = (reference: StreamMessage) => Promise<StreamMessage | null>;
 /**
  * A feed that reassembles split messages. It returns each in a batch of its own, to bound memory.
  */
-class JoiningFeed implements MessageFeed {
+class ReassemblingFeed implements MessageFeed {
   readonly #feed: MessageFeed;
   readonly #join: Join;
   #arrived: readonly StreamMessage[] = [];
@@ -118,7 +120,7 @@ class JoiningFeed implements MessageFeed {
 
   async next(): Promise<readonly StreamMessage[]> {
     const arrived = this.#arrived.length > 0 ? this.#arrived : await this.#feed.next();
-    const at = arrived.findIndex(isPartsReference);
+    const at = arrived.findIndex(isSplitMessageRef);
     const count = at < 0 ? arrived.length : Math.max(at, 1);
     this.#arrived = arrived.slice(count);
     const [first] = arrived;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { decodePartsReference, isPartsReference } from "./parts-reference.ts";
+import { decodeSplitMessageRef, isSplitMessageRef } from "./parts-reference.ts";
 import { MessagePartStore } from "./stored-parts.ts";
 
 test("MessagePartStore continues after another writer's part, and never stores twice", async () => {
@@ -24,8 +24,8 @@ test("MessagePartStore continues after another writer's part, and never stores t
 
   assert.deepEqual(await store(), { kind: "unknown", cause: { kind: "out of turn" } });
   const reference = await store();
-  assert.ok(Buffer.isBuffer(reference) && isPartsReference({ data: reference }));
-  assert.deepEqual(decodePartsReference(reference), [1, 3, 4]);
+  assert.ok(Buffer.isBuffer(reference) && isSplitMessageRef({ data: reference }));
+  assert.deepEqual(decodeSplitMessageRef(reference), [1, 3, 4]);
   connection.isGone = true;
   assert.equal(await store(), reference);
   connection.isGone = false;
@@ -37,5 +37,5 @@ test("MessagePartStore continues after another writer's part, and never stores t
   assert.equal(stream.messages.size, 0);
   assert.equal(await join(), null);
   reference[9] = 1;
-  assert.equal(isPartsReference({ data: reference }), false);
+  assert.equal(isSplitMessageRef({ data: reference }), false);
 });

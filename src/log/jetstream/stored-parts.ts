@@ -9,7 +9,7 @@ import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessage } from "./fetch-message.ts";
 import { streamCorruptionError } from "./message.ts";
-import { decodePartsReference, encodePartsReference } from "./parts-reference.ts";
+import { decodeSplitMessageRef, encodeSplitMessageRef } from "./parts-reference.ts";
 import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./shard-stream.ts";
 
 /**
@@ -19,14 +19,14 @@ import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./
 const PART_BYTES_MAX = 1024 * 1024;
 
 /** Opens the stream of parts lazily, because most databases never need it. */
-export interface PartsStreamOpener {
+export interface MessagePartStreamOpener {
   /** Opens the stream, creating it if needed. Throws UNAVAILABLE or INVALID_ARGUMENT. */
   open(): Promise<ShardStream>;
   exists(): Promise<boolean>;
 }
 
 export class MessagePartStore {
-  readonly #source: PartsStreamOpener;
+  readonly #source: MessagePartStreamOpener;
   readonly #clock: Clock;
   #stream: ShardStream | undefined;
   #existed: Promise<boolean> | undefined;
@@ -37,7 +37,7 @@ export class MessagePartStore {
   /** Maps each leftover part of a refused message to the log sequence of that message. */
   readonly #abandoned = new Map<number, number>();
 
-  constructor(source: PartsStreamOpener, clock: Clock) {
+  constructor(source: MessagePartStreamOpener, clock: Clock) {
     this.#source = source;
     this.#clock = clock;
   }
@@ -69,7 +69,7 @@ export class MessagePartStore {
     this.#stored.set(data, stored);
     const outcome = await this.#write(stream, { sequence, data, stored });
     if (outcome.kind === "stored") {
-      const complete = encodePartsReference(stored);
+      const complete = encodeSplitMessageRef(stored);
       this.#references.set(data, complete);
       return complete;
     }
@@ -86,7 +86,7 @@ export class MessagePartStore {
     const stream = await this.#open();
     const parts: Buffer[] = [];
     try {
-      for (const sequence of decodePartsReference(reference.data)) {
+      for (const sequence of decodeSplitMessageRef(reference.data)) {
         const { fence, data } = await fetchMessage(stream, this.#clock, sequence);
         if (fence !== reference.sequence) {
           const problem = `it is a part of message ${fence}, not of ${reference.sequence}`;

@@ -77,14 +77,14 @@ export function checkStreamConfig(
     differing.push("it copies another stream");
   }
   if (differing.length === 0) return;
-  const way =
+  const advice =
     hasMore || config.num_replicas === required.num_replicas
       ? ""
       : ". Name all servers of the cluster; the number of copies is changed with " +
         `\`nats stream edit ${required.name} --replicas ${required.num_replicas}\``;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Stream ${required.name} cannot be used as a log: ${differing.join("; ")}${way}`,
+    `Stream ${required.name} cannot be used as a log: ${differing.join("; ")}${advice}`,
     { details: { stream: required.name, differing } },
   );
 }

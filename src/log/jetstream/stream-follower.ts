@@ -32,9 +32,9 @@ import {
   recordIdentityOf,
 } from "./local-history.ts";
 import type { LocalRecordHistory } from "./local-history.ts";
-import { feedSilenceMsMax } from "./shard-stream.ts";
+import { FEED_SILENCE_MS_MAX } from "./shard-stream.ts";
 import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts";
-import { endOfLog, readTail } from "./stream-tail.ts";
+import { lastRecordIndexAndCrc, readStreamTail } from "./stream-tail.ts";
 
 const RETRY_MS = 200;
 /** How long a stream that ends before the wanted record is attributed to a lagging server. */
@@ -94,16 +94,16 @@ export class StreamFollower {
     if (this.#isClosed) return [];
     if (this.#mustFind) this.#resetPosition();
     try {
-      const place = (this.#position ??= await this.#findUnlessClosed());
+      const followPosition = (this.#position ??= await this.#findUnlessClosed());
       if (this.isClosed) return [];
-      if (place === undefined) return await this.#pause();
+      if (followPosition === undefined) return await this.#pause();
       this.#options.onFound?.();
-      this.#feed ??= this.#options.stream.follow(place.sequence);
-      const messages = await awaitWithTimeout(clock, feedSilenceMsMax, this.#feed.next());
+      this.#feed ??= this.#options.stream.follow(followPosition.sequence);
+      const messages = await awaitWithTimeout(clock, FEED_SILENCE_MS_MAX, this.#feed.next());
       const { stream } = this.#options;
       if (messages === undefined) this.#reopen();
-      else if (messages.length === 0) this.#checkIdleFeed(stream, place);
-      return messages === undefined ? [] : await this.#records(stream, place, messages);
+      else if (messages.length === 0) this.#checkIdleFeed(stream, followPosition);
+      return messages === undefined ? [] : await this.#records(stream, followPosition, messages);
     } catch (error) {
       const { code } = toCronosError(error);
       if (code !== "UNAVAILABLE" || this.#options.stream.isClosed()) throw error;
@@ -139,10 +139,10 @@ export class StreamFollower {
    * Reopens an idle feed that has not delivered the messages which existed at the previous idle
    * check. After failures, nats-server 2.9.10 sometimes keeps reporting that there is nothing new.
    */
-  #checkIdleFeed(stream: ShardStream, place: FollowPosition): void {
+  #checkIdleFeed(stream: ShardStream, followPosition: FollowPosition): void {
     if (this.#isClosed) return;
-    if (this.#endAtQuiet >= place.sequence) this.#reopen();
-    const { sequence } = place;
+    if (this.#endAtQuiet >= followPosition.sequence) this.#reopen();
+    const { sequence } = followPosition;
     const looked = stream.state().then(({ lastSequence }) => {
       this.#endAtQuiet = lastSequence;
       // If the stream ends before our position, search for that position again, to learn whether
@@ -178,8 +178,8 @@ export class StreamFollower {
     const { stream, clock, history } = this.#options;
     const from = this.#from;
     try {
-      const tail = await readTail(stream, clock);
-      const head = endOfLog(tail).index;
+      const tail = await readStreamTail(stream, clock);
+      const head = lastRecordIndexAndCrc(tail).index;
       const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
       const own = history?.newest;
       const found = own && (await compareHistoryWithStream(own, { stream, clock, tail, runs }));
@@ -188,7 +188,7 @@ export class StreamFollower {
       }
       this.#behindSince = undefined;
       if (runs === undefined) return { sequence: 1, fence: 0, index: from, before: undefined };
-      if (from < runs.first) throw trimmed(stream, from, runs.first);
+      if (from < runs.first) throw trimmedError(stream, from, runs.first);
       const { sequence: fence } = runs.runOf(from);
       return { sequence: runs.sequenceOf(from), fence, index: from, before: undefined };
     } catch (error) {
@@ -209,18 +209,18 @@ export class StreamFollower {
 
   async #records(
     stream: ShardStream,
-    place: FollowPosition,
+    followPosition: FollowPosition,
     messages: readonly StreamMessage[],
   ): Promise<LogRecord[]> {
     const records: LogRecord[] = [];
     for (const message of messages) {
-      if (message.sequence < place.sequence) continue;
-      if (message.sequence > place.sequence) {
+      if (message.sequence < followPosition.sequence) continue;
+      if (message.sequence > followPosition.sequence) {
         this.#reopen();
-        if (records.length === 0) await this.#assertKept(stream, place);
+        if (records.length === 0) await this.#assertKept(stream, followPosition);
         break;
       }
-      const record = follow(stream, place, message);
+      const record = follow(stream, followPosition, message);
       if (record === undefined) continue;
       this.#options.history?.add(recordIdentityOf(record));
       records.push(record.record);
@@ -232,58 +232,66 @@ export class StreamFollower {
    * Throws if a gap in the feed was caused by a trim. Messages lost in transit are simply read
    * again.
    */
-  async #assertKept(stream: ShardStream, place: FollowPosition): Promise<void> {
+  async #assertKept(stream: ShardStream, followPosition: FollowPosition): Promise<void> {
     const { firstSequence } = await stream.state();
-    if (firstSequence > place.sequence) throw trimmed(stream, place.index, undefined);
+    if (firstSequence > followPosition.sequence)
+      throw trimmedError(stream, followPosition.index, undefined);
   }
 }
 
-/** Verifies the next message and advances `place`. Returns the record if the message is one. */
+/**
+ * Verifies the next message and advances `followPosition`. Returns the record if the message is
+ * one.
+ */
 function follow(
   stream: ShardStream,
-  place: FollowPosition,
+  followPosition: FollowPosition,
   message: StreamMessage,
 ): StreamRecord | undefined {
   const { sequence } = message;
-  place.sequence++;
+  followPosition.sequence++;
   // Skip the void sequences after a fence, which never hold records.
-  if (place.fence > 0 && sequence < place.fence + SEQUENCES_PER_FENCE) return undefined;
+  if (followPosition.fence > 0 && sequence < followPosition.fence + SEQUENCES_PER_FENCE)
+    return undefined;
   if (isFenceMessage(message)) {
     const fence = decodeFenceMessage(stream, message);
     // If the stream starts after the wanted record, as for a migrated database, report the record
     // as trimmed, so that the earlier rows are copied from another node.
-    if (fence.headSequence === 0 && fence.nextIndex > place.index) {
-      throw trimmed(stream, place.index, fence.nextIndex);
+    if (fence.headSequence === 0 && fence.nextIndex > followPosition.index) {
+      throw trimmedError(stream, followPosition.index, fence.nextIndex);
     }
     const isNext =
-      fence.previous === place.fence &&
-      fence.nextIndex === place.index &&
-      (place.before === undefined || fence.headCrc === place.before.crc);
+      fence.previous === followPosition.fence &&
+      fence.nextIndex === followPosition.index &&
+      (followPosition.before === undefined || fence.headCrc === followPosition.before.crc);
     if (!isNext) {
-      const expected = `fence ${place.fence} and record ${place.index - 1}`;
+      const expected = `fence ${followPosition.fence} and record ${followPosition.index - 1}`;
       throw streamCorruptionError(stream.name, sequence, `the fence does not follow ${expected}`);
     }
-    place.fence = sequence;
+    followPosition.fence = sequence;
     return undefined;
   }
   const record = decodeRecordMessage(stream, message);
-  const problem = recordProblem(record, place);
+  const problem = recordProblem(record, followPosition);
   if (problem !== undefined) throw streamCorruptionError(stream.name, sequence, problem);
-  place.before = record;
-  place.index++;
+  followPosition.before = record;
+  followPosition.index++;
   return record;
 }
 
-function recordProblem(record: StreamRecord, place: FollowPosition): string | undefined {
-  if (record.fence !== place.fence) {
-    return `record under the fence at ${record.fence}, where that at ${place.fence} holds`;
+function recordProblem(record: StreamRecord, followPosition: FollowPosition): string | undefined {
+  if (record.fence !== followPosition.fence) {
+    return `record under the fence at ${record.fence}, where that at ${followPosition.fence} holds`;
   }
-  if (place.before !== undefined) return findRecordChainError(record, place.before);
+  if (followPosition.before !== undefined)
+    return findRecordChainError(record, followPosition.before);
   const { index } = record.record;
-  return index === place.index ? undefined : `record ${index}, expected ${place.index}`;
+  return index === followPosition.index
+    ? undefined
+    : `record ${index}, expected ${followPosition.index}`;
 }
 
-function trimmed(stream: ShardStream, from: number, first: number | undefined): CronosError {
+function trimmedError(stream: ShardStream, from: number, first: number | undefined): CronosError {
   const state = first === undefined ? "it was trimmed" : `the log starts at ${first}`;
   return new CronosError(
     "OUT_OF_RANGE",

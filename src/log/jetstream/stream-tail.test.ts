@@ -8,7 +8,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Log } from "../log.ts";
 import { openJetstreamLog } from "./jetstream-log.ts";
-import { readTail } from "./stream-tail.ts";
+import { readStreamTail } from "./stream-tail.ts";
 
 const clock = new SimulatedClock();
 const random = new SeededRandom(11);
@@ -35,7 +35,7 @@ function reopen(stream: SimulatedStream, use: (log: Log) => Promise<void>): Prom
 }
 
 function tailOf(stream: SimulatedStream) {
-  return untilSettled(clock, readTail(connect(stream), clock));
+  return untilSettled(clock, readStreamTail(connect(stream), clock));
 }
 
 /** Changes a stored message, which streams never allow. */
@@ -51,14 +51,14 @@ async function assertCorrupt(stream: SimulatedStream, text: RegExp): Promise<voi
   });
 }
 
-test("readTail() of a new stream finds nothing", async () => {
+test("readStreamTail() of a new stream finds nothing", async () => {
   const tail = await tailOf(new SimulatedStream());
   assert.equal(tail.head, undefined);
   assert.equal(tail.fenceSequence, 0);
 });
 
 for (const count of [1, 2, 15, 16, 17, 40]) {
-  test(`readTail() finds record ${count} as the head, and its fence`, async () => {
+  test(`readStreamTail() finds record ${count} as the head, and its fence`, async () => {
     const tail = await tailOf(await streamOf(count));
     assert.equal(tail.head?.record.index, count);
     assert.equal(tail.head?.record.time, count * 10);
@@ -66,7 +66,7 @@ for (const count of [1, 2, 15, 16, 17, 40]) {
   });
 }
 
-test("readTail() finds the head that a fence names", async () => {
+test("readStreamTail() finds the head that a fence names", async () => {
   const stream = await streamOf(5);
   await reopen(stream, () => Promise.resolve());
   const tail = await tailOf(stream);
@@ -74,7 +74,7 @@ test("readTail() finds the head that a fence names", async () => {
   assert.equal(tail.fenceSequence, 22);
 });
 
-test("readTail() finds the head when its fence was trimmed away", async () => {
+test("readStreamTail() finds the head when its fence was trimmed away", async () => {
   const stream = await streamOf(40);
   stream.purgeBefore(30);
   const tail = await tailOf(stream);
@@ -83,39 +83,39 @@ test("readTail() finds the head when its fence was trimmed away", async () => {
   assert.equal(tail.fenceSequence, 1);
 });
 
-test("readTail() reports a changed record with stream and sequence", async () => {
+test("readStreamTail() reports a changed record with stream and sequence", async () => {
   const stream = await streamOf(5);
   replace(stream, 20, { data: Buffer.from("x".repeat(40)) });
   await assertCorrupt(stream, /Stream simulated is corrupt at sequence 20/);
 });
 
-test("readTail() reports a record that does not follow the one before", async () => {
+test("readStreamTail() reports a record that does not follow the one before", async () => {
   const stream = await streamOf(5);
   const other = await streamOf(3);
   replace(stream, 19, { data: must(other.messages.get(18)).data });
   await assertCorrupt(stream, /sequence 19: index is 2, after record 2/);
 });
 
-test("readTail() reports a last message that is not a record", async () => {
+test("readStreamTail() reports a last message that is not a record", async () => {
   const stream = await streamOf(20);
   replace(stream, 36, { data: Buffer.alloc(0), fence: 0 });
   await assertCorrupt(stream, /sequence 36/);
 });
 
-test("readTail() reports a stream that was purged to its end", async () => {
+test("readStreamTail() reports a stream that was purged to its end", async () => {
   const stream = await streamOf(5);
   stream.purgeBefore(22);
   await assertCorrupt(stream, /sequence 21: the newest message was purged/);
 });
 
-test("readTail() reports a fence that fails its checksum", async () => {
+test("readStreamTail() reports a fence that fails its checksum", async () => {
   const stream = await streamOf(1);
   const { data } = must(stream.messages.get(1));
   data[20] = 255;
   await assertCorrupt(stream, /sequence 1: a fence was expected/);
 });
 
-test("readTail() reports a fence that names another head", async () => {
+test("readStreamTail() reports a fence that names another head", async () => {
   const stream = await streamOf(5);
   await reopen(stream, () => Promise.resolve());
   const other = await streamOf(4);

@@ -42,13 +42,16 @@ export interface RecordIndexAndCrc {
 }
 
 /** Returns the newest record's index and checksum. Without records, the fence provides them. */
-export function endOfLog({ head, fence }: Pick<StreamTail, "head" | "fence">): RecordIndexAndCrc {
+export function lastRecordIndexAndCrc({
+  head,
+  fence,
+}: Pick<StreamTail, "head" | "fence">): RecordIndexAndCrc {
   if (head !== undefined) return { index: head.record.index, crc: head.crc };
   return { index: (fence?.nextIndex ?? 1) - 1, crc: fence?.headCrc ?? 0 };
 }
 
 /** Reads the stream's newest record and newest fence. Throws CORRUPTION or UNAVAILABLE. */
-export async function readTail(stream: ShardStream, clock: Clock): Promise<StreamTail> {
+export async function readStreamTail(stream: ShardStream, clock: Clock): Promise<StreamTail> {
   const { firstSequence, lastSequence } = await stream.state();
   const bounds = { firstSequence, lastSequence };
   if (lastSequence === 0) {

@@ -7,16 +7,20 @@ import { epoch } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { takeOverStream } from "./take-over.ts";
-import type { WriterClaim, ClaimedStreamTail } from "./take-over.ts";
+import type { StreamTakeoverRequest, ClaimedStreamTail } from "./take-over.ts";
 
 const clock = new SimulatedClock();
 const random = new SeededRandom(7);
 
-function claimOf(leadership: number, writer: string): WriterClaim {
+function claimOf(leadership: number, writer: string): StreamTakeoverRequest {
   return { epoch: epoch(leadership), writer: Buffer.alloc(16, writer), expectedFence: undefined };
 }
 
-function take(stream: SimulatedStream, claim: WriterClaim, faults: StreamFaults = noFaults) {
+function take(
+  stream: SimulatedStream,
+  claim: StreamTakeoverRequest,
+  faults: StreamFaults = noFaults,
+) {
   const connection = stream.connect({ clock, random, faults });
   return untilSettled<ClaimedStreamTail>(clock, takeOverStream(connection, clock, claim));
 }

@@ -21,7 +21,7 @@ import { encodeFence, SEQUENCES_PER_FENCE } from "./fence.ts";
 import type { WriterFence } from "./fence.ts";
 import { isTransientReadError } from "./fetch-message.ts";
 import type { ShardStream } from "./shard-stream.ts";
-import { endOfLog, readTail } from "./stream-tail.ts";
+import { lastRecordIndexAndCrc, readStreamTail } from "./stream-tail.ts";
 import type { RecordIndexAndCrc, StreamTail } from "./stream-tail.ts";
 
 /** The timeout of a takeover. It leaves room for NATS leader elections, which take up to 10 s. */
@@ -32,7 +32,7 @@ const takeOverMsMax = 30_000;
  */
 const backoff = { firstMs: 20, maxMs: 250 };
 
-export interface WriterClaim {
+export interface StreamTakeoverRequest {
   readonly epoch: Epoch;
   /** A random id that is unique to this takeover, by which the writer recognizes its fence. */
   readonly writer: Uint8Array;
@@ -60,14 +60,14 @@ export interface ClaimedStreamTail extends StreamTail {
 export async function takeOverStream(
   stream: ShardStream,
   clock: Clock,
-  claim: WriterClaim,
+  claim: StreamTakeoverRequest,
 ): Promise<ClaimedStreamTail> {
   const startedAt = clock.monotonic();
   let placedAt = 0;
   let problem: unknown;
   for (let retries = 0; ;) {
     try {
-      const tail = await readTail(stream, clock);
+      const tail = await readStreamTail(stream, clock);
       const own = ownFence(tail, claim);
       if (own !== undefined && isVoidFull(tail)) return { ...tail, fence: own };
       if (own === undefined) assertNotFenced(stream, tail, { ...claim, placedAt });
@@ -81,12 +81,15 @@ export async function takeOverStream(
       if (!isTransientReadError(error) || stream.isClosed()) throw error;
       problem = error;
     }
-    if (clock.monotonic() - startedAt > takeOverMsMax) throw unavailable(stream, problem);
+    if (clock.monotonic() - startedAt > takeOverMsMax) throw unavailableError(stream, problem);
     await sleep(clock, backoffMs(backoff, retries++));
   }
 }
 
-function ownFence({ fence }: StreamTail, { writer }: WriterClaim): WriterFence | undefined {
+function ownFence(
+  { fence }: StreamTail,
+  { writer }: StreamTakeoverRequest,
+): WriterFence | undefined {
   return fence !== undefined && Buffer.compare(fence.writer, writer) === 0 ? fence : undefined;
 }
 
@@ -99,7 +102,7 @@ function isVoidFull(tail: StreamTail): boolean {
 function assertNotFenced(
   stream: ShardStream,
   tail: StreamTail,
-  claim: WriterClaim & { readonly placedAt: number },
+  claim: StreamTakeoverRequest & { readonly placedAt: number },
 ): void {
   const epochInLog = Math.max(tail.fence?.epoch ?? 0, tail.head?.record.epoch ?? 0);
   // If the tail includes our fence's sequence but ends with another fence, a newer writer has taken
@@ -108,14 +111,14 @@ function assertNotFenced(
     (claim.placedAt > 0 && tail.lastSequence >= claim.placedAt) ||
     epochInLog > claim.epoch ||
     (claim.expectedFence !== undefined && tail.fenceSequence > claim.expectedFence);
-  if (isOvertaken) throw fencedError(stream, { epoch: claim.epoch, epochInLog });
+  if (isOvertaken) throw writerFencedError(stream, { epoch: claim.epoch, epochInLog });
 }
 
 /**
  * Returns the error for a stream that has a newer writer. The log must be reopened with a newer
  * epoch.
  */
-export function fencedError(
+export function writerFencedError(
   stream: ShardStream,
   details: { readonly epoch: Epoch; readonly epochInLog?: number },
 ): CronosError {
@@ -134,11 +137,11 @@ export function fencedError(
 async function placeFence(
   stream: ShardStream,
   tail: StreamTail,
-  claim: WriterClaim,
+  claim: StreamTakeoverRequest,
 ): Promise<boolean> {
   const { head, lastSequence } = tail;
   const sequence = lastSequence + 1;
-  const end = (head === undefined ? claim.begin : undefined) ?? endOfLog(tail);
+  const end = (head === undefined ? claim.begin : undefined) ?? lastRecordIndexAndCrc(tail);
   const fence = encodeFence({
     sequence,
     previous: tail.fenceSequence,
@@ -169,7 +172,7 @@ async function fillVoid(stream: ShardStream, tail: StreamTail): Promise<boolean>
   return first.kind === "stored";
 }
 
-function unavailable(stream: ShardStream, cause: unknown): CronosError {
+function unavailableError(stream: ShardStream, cause: unknown): CronosError {
   return new CronosError(
     "UNAVAILABLE",
     `Cannot take stream ${stream.name} over: no answer within ${takeOverMsMax} ms`,

@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import type { Epoch, LogIndex } from "../../base/ids.ts";
-import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
+import type { Log, LogRecordToAppend, LogRecord, LogStats } from "../log.ts";
 import { chunksByteLength } from "../record.ts";
 
 interface PendingAppend {
@@ -91,7 +91,7 @@ export class MemoryLog implements Log {
 
   // --- Log -----------------------------------------------------------------------------------
 
-  async append(append: LogAppend): Promise<void> {
+  async append(append: LogRecordToAppend): Promise<void> {
     if (this.#isClosed) throw closedError();
     if (this.#broken !== undefined) throw this.#broken;
     const { index, time, epoch: recordEpoch, chunks } = append;

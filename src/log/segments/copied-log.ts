@@ -6,17 +6,17 @@
 import { assert } from "../../base/assert.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import { encodedRecordView } from "../record.ts";
+import { encodedBytesOfRecord } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import { LogEndFile } from "./log-end.ts";
 import {
-  encodeWriteMark,
-  writeMarkBytes,
+  encodeWriteHeader,
+  writeHeaderBytes,
   segmentHeaderBytes,
   segmentName,
 } from "./segment-format.ts";
 import type { LogPosition } from "./segment-format.ts";
-import { positionAfter } from "./segment-scanner.ts";
+import { logPositionAfterRecord } from "./segment-scanner.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 
 const segmentBytesMax = 512 * 1024 * 1024;
@@ -71,9 +71,9 @@ export class LogCopyWriter {
   async append(record: DecodedRecord): Promise<void> {
     assert(record.record.index === this.#head.index + 1, "Records are copied densely");
     assert(record.chain === this.#head.chain, "Records are copied with those before them");
-    this.#waiting.push(encodedRecordView(record));
+    this.#waiting.push(encodedBytesOfRecord(record));
     this.#waitingBytes += record.byteLength;
-    this.#head = positionAfter(record);
+    this.#head = logPositionAfterRecord(record);
     if (this.#waitingBytes >= writeBytes || this.#waiting.length >= writeRecords) {
       await this.#write();
     }
@@ -98,7 +98,7 @@ export class LogCopyWriter {
 
   async #write(): Promise<void> {
     const { offset } = this.#writer;
-    const isFull = offset + writeMarkBytes + this.#waitingBytes > segmentBytesMax;
+    const isFull = offset + writeHeaderBytes + this.#waitingBytes > segmentBytesMax;
     if (isFull && offset > segmentHeaderBytes) {
       await this.#writer.sync();
       await this.#writer.complete();
@@ -109,11 +109,11 @@ export class LogCopyWriter {
   }
 
   async #writeMarked(durableIndex: number): Promise<void> {
-    const byteLength = writeMarkBytes + this.#waitingBytes;
+    const byteLength = writeHeaderBytes + this.#waitingBytes;
     const { index, chain } = this.#written;
     const mark = { durableIndex, firstIndex: index + 1, byteLength, chain };
     const { offset, header } = this.#writer;
-    const chunks = [encodeWriteMark({ offset, mark }, header.salt), ...this.#waiting];
+    const chunks = [encodeWriteHeader({ offset, mark }, header.salt), ...this.#waiting];
     await this.#writer.write(chunks, byteLength);
     this.#waiting = [];
     this.#waitingBytes = 0;

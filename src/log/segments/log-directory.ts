@@ -13,7 +13,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readTailOfSegmentFile } from "./open-segments.ts";
 import { RECORD_BODY_BYTES_MAX } from "./segment-appender.ts";
-import { parseOldSegmentName, parseSegmentName, segmentName } from "./segment-format.ts";
+import { parseLegacySegmentName, parseSegmentName, segmentName } from "./segment-format.ts";
 
 /** A segment file under its new or its old name. */
 export interface SegmentFileEntry {
@@ -51,7 +51,7 @@ export async function listSegmentFiles(disk: Disk, directory: string): Promise<S
   if (!(await disk.exists(directory))) return [];
   const segments: SegmentFileEntry[] = [];
   for (const name of await disk.list(directory)) {
-    const old = parseOldSegmentName(name);
+    const old = parseLegacySegmentName(name);
     const firstIndex = old ?? parseSegmentName(name);
     if (firstIndex === undefined) continue;
     segments.push({ firstIndex, path: `${directory}/${name}`, isOld: old !== undefined });
@@ -66,7 +66,7 @@ async function moveDirectory(disk: Disk, dataDir: string): Promise<string> {
   if (old.length === 0) return directory;
   if ((await listSegmentFiles(disk, directory)).length > 0) {
     for (const segment of old) {
-      if (await holdsRecords(disk, segment)) throw twoLogs(directory, segment.path);
+      if (await holdsRecords(disk, segment)) throw twoLogsError(directory, segment.path);
     }
     return directory;
   }
@@ -87,7 +87,7 @@ async function renameSegments(disk: Disk, directory: string): Promise<void> {
   for (const segment of old) {
     const path = `${directory}/${segmentName(segment.firstIndex)}`;
     if (known.size > 0 && !(await holdsRecords(disk, segment))) await disk.remove(segment.path);
-    else if (known.has(segment.firstIndex)) throw twoLogs(path, segment.path);
+    else if (known.has(segment.firstIndex)) throw twoLogsError(path, segment.path);
     else await disk.rename(segment.path, path);
   }
   await disk.syncDirectory(directory);
@@ -102,7 +102,7 @@ async function holdsRecords(disk: Disk, { path, firstIndex }: SegmentFileEntry):
   return tail !== undefined && tail.position.index >= firstIndex;
 }
 
-function twoLogs(one: string, other: string): CronosError {
+function twoLogsError(one: string, other: string): CronosError {
   return new CronosError(
     "CORRUPTION",
     `There are two logs, ${one} and ${other} of an earlier version: one belongs to another ` +

@@ -5,7 +5,7 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
-import { logEndPath, readLogEnd } from "./log-end.ts";
+import { logEndFilePath, readLogEndIndex } from "./log-end.ts";
 import type { SegmentLogSettings } from "./segment-appender.ts";
 import { segmentHeaderBytes, segmentName } from "./segment-format.ts";
 import { openSegmentLog } from "./segment-log.ts";
@@ -54,7 +54,7 @@ const damages: Record<string, (disk: SimulatedDisk) => Promise<void>> = {
   "all segments missing": async (disk) => {
     for (const firstIndex of [1, 3, 5]) await disk.remove(`/log/${segmentName(firstIndex)}`);
   },
-  "end missing": (disk) => disk.remove(logEndPath("/log")),
+  "end missing": (disk) => disk.remove(logEndFilePath("/log")),
 };
 
 for (const [name, damage] of Object.entries(damages)) {
@@ -75,7 +75,7 @@ for (const [name, damage] of Object.entries(damages)) {
 test("openSegmentLog() accepts a log from a version without the end file", async () => {
   const disk = await logOf(1, "kill");
   // Clear the header's flag, which earlier versions did not set.
-  await disk.remove(logEndPath("/log"));
+  await disk.remove(logEndFilePath("/log"));
   const path = `/log/${segmentName(5)}`;
   const file = await disk.open(path, { mode: "write" });
   const { decodeSegmentHeader, encodeSegmentHeader } = await import("./segment-format.ts");
@@ -87,16 +87,16 @@ test("openSegmentLog() accepts a log from a version without the end file", async
   const log = await openOn(disk);
   assert.equal(log.head, records);
   await append(log, 1);
-  assert.equal(await readLogEnd(disk, "/log"), records + 1);
+  assert.equal(await readLogEndIndex(disk, "/log"), records + 1);
 });
 
-test("readLogEnd() returns 0 for an incomplete file", async () => {
+test("readLogEndIndex() returns 0 for an incomplete file", async () => {
   const disk = await logOf(1, "kill");
-  assert.equal(await readLogEnd(disk, "/log"), records);
-  const file = await disk.open(logEndPath("/log"), { mode: "write" });
+  assert.equal(await readLogEndIndex(disk, "/log"), records);
+  const file = await disk.open(logEndFilePath("/log"), { mode: "write" });
   await file.write([Buffer.of(1)], 8);
-  assert.equal(await readLogEnd(disk, "/log"), 0);
+  assert.equal(await readLogEndIndex(disk, "/log"), 0);
   await file.truncate(0);
-  assert.equal(await readLogEnd(disk, "/log"), 0);
+  assert.equal(await readLogEndIndex(disk, "/log"), 0);
   assert.equal((await openOn(disk)).head, records);
 });

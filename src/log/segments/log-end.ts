@@ -22,7 +22,7 @@ const magic = Buffer.from("CRNSEND1", "latin1");
 const endBytes = 20;
 
 /** Returns the path of the `end` file for the log in `directory`. */
-export function logEndPath(directory: string): string {
+export function logEndFilePath(directory: string): string {
   return `${directory}/end`;
 }
 
@@ -30,8 +30,8 @@ export function logEndPath(directory: string): string {
  * Returns the newest index known to be durable, 0 if the file is invalid, or undefined if it is
  * missing.
  */
-export async function readLogEnd(disk: Disk, directory: string): Promise<number | undefined> {
-  const path = logEndPath(directory);
+export async function readLogEndIndex(disk: Disk, directory: string): Promise<number | undefined> {
+  const path = logEndFilePath(directory);
   if (!(await disk.exists(path))) return undefined;
   return withReadOnlyFile(disk, path, async (file) => {
     const bytes = Buffer.alloc(endBytes);
@@ -59,9 +59,9 @@ export interface ObservedLogEnd {
 
 /**
  * Throws CORRUPTION if the log once had records after `found`. `known` is the result of
- * readLogEnd().
+ * readLogEndIndex().
  */
-export function checkLogEnd(known: number | undefined, found: ObservedLogEnd): void {
+export function checkLogNotTruncated(known: number | undefined, found: ObservedLogEnd): void {
   const missing = describeMissingLogEnd(known, found);
   if (missing === undefined) return;
   throw missingFileError(missing, found.file, { isRepairable: true });
@@ -75,7 +75,7 @@ export function describeMissingLogEnd(
   const { index, directory, hasEnd } = found;
   const state = `Log ends at record ${index}, in ${found.file}`;
   if (known === undefined) {
-    const file = logEndPath(directory);
+    const file = logEndFilePath(directory);
     return hasEnd ? `${state}, and ${file}, which marks the end of the log, is missing` : undefined;
   }
   return known > index ? `${state}, but had records up to ${known}` : undefined;
@@ -100,7 +100,7 @@ export class LogEndFile {
    * nothing.
    */
   static async open(disk: Disk, directory: string): Promise<LogEndFile> {
-    const path = logEndPath(directory);
+    const path = logEndFilePath(directory);
     const isNew = !(await disk.exists(path));
     let writer: FileWriter;
     try {

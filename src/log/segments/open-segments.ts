@@ -6,7 +6,7 @@ import type { Disk } from "../../ports/disk.ts";
 import { epoch } from "../../base/ids.ts";
 import { changeAndSync, withReadOnlyFile } from "../../ports/whole-file.ts";
 import { isAllZeros } from "../record.ts";
-import { checkLogEnd, LogEndFile, readLogEnd } from "./log-end.ts";
+import { checkLogNotTruncated, LogEndFile, readLogEndIndex } from "./log-end.ts";
 import {
   decodeSegmentHeader,
   parseSegmentName,
@@ -54,7 +54,7 @@ export async function openSegments(
   const { directory, bodyBytesMax } = options;
   await disk.makeDirectory(directory);
   const newest = await findNewestSegment(disk, directory, bodyBytesMax);
-  checkLogEnd(await readLogEnd(disk, directory), {
+  checkLogNotTruncated(await readLogEndIndex(disk, directory), {
     directory,
     file: newest?.path ?? directory,
     index: newest?.tail.position.index ?? 0,
@@ -85,7 +85,7 @@ export async function findNewestSegment(
   directory: string,
   bodyBytesMax: number,
 ): Promise<NewestSegment | undefined> {
-  const firstIndexes = await listSegments(disk, directory);
+  const firstIndexes = await listSegmentFirstIndexes(disk, directory);
   for (;;) {
     const firstIndex = firstIndexes.at(-1);
     if (firstIndex === undefined) return undefined;
@@ -109,15 +109,15 @@ async function begin(
   end: LogEndFile,
 ): Promise<OpenedSegments> {
   const header = { salt: salt(), before: positionOfNewLog, hasEnd: end.isKept };
-  const place = { directory, path: `${directory}/${segmentName(1)}`, header };
-  const writer = await SegmentWriter.create(disk, place, options);
+  const segmentFile = { directory, path: `${directory}/${segmentName(1)}`, header };
+  const writer = await SegmentWriter.create(disk, segmentFile, options);
   return { firstIndexes: [1], position: positionOfNewLog, writer, end, tornTail: undefined };
 }
 
 /**
  * Returns the first indexes of the segment files in ascending order, ignoring legacy file names.
  */
-export async function listSegments(disk: Disk, directory: string): Promise<number[]> {
+export async function listSegmentFirstIndexes(disk: Disk, directory: string): Promise<number[]> {
   const indexes: number[] = [];
   for (const name of await disk.list(directory)) {
     const index = parseSegmentName(name);
@@ -186,8 +186,8 @@ async function resume(
     size = offset;
     await changeAndSync(disk, path, (file) => file.truncate(offset));
   }
-  const place = { path, header, offset, size };
-  const writer = await SegmentWriter.resume(disk, place, found.writer);
+  const segmentFile = { path, header, offset, size };
+  const writer = await SegmentWriter.resume(disk, segmentFile, found.writer);
   try {
     // The records just read are now part of the log, but after a kill they may exist only in the
     // page cache. A sync is not enough, because an earlier failed sync may have marked those pages

@@ -10,16 +10,16 @@ import type { CronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { DiskFile } from "../../ports/disk.ts";
-import { encodedRecordView } from "../record.ts";
+import { encodedBytesOfRecord } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
 import type { PinnedSegments } from "./pinned-segments.ts";
 import { readSegmentHeader } from "./open-segments.ts";
 import { RECORD_BODY_BYTES_MAX } from "./segment-appender.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { LogPosition, SegmentHeader } from "./segment-format.ts";
-import { positionAfter, SegmentScanner } from "./segment-scanner.ts";
+import { logPositionAfterRecord, SegmentScanner } from "./segment-scanner.ts";
 import type { ScanEnd, ScanFault, ScanStart } from "./segment-scanner.ts";
-import { findWriteMarkBeforeIndex, findFirstWriteMark } from "./segment-search.ts";
+import { findWriteHeaderBeforeIndex, findFirstWriteHeader } from "./segment-search.ts";
 import { segmentCorruptionError } from "./segment-tail.ts";
 
 /** How many times a half-finished write is read again before it counts as corrupt. */
@@ -98,8 +98,8 @@ export class PinnedLogReader {
           if (this.#isEnough(each)) return undefined;
           const isWanted = each.record.index > this.#range.after;
           if (isWanted) this.#before ??= this.#position;
-          this.#position = positionAfter(each);
-          if (isWanted) yield encodedRecordView(each);
+          this.#position = logPositionAfterRecord(each);
+          if (isWanted) yield encodedBytesOfRecord(each);
         }
         continue;
       }
@@ -132,7 +132,7 @@ export class PinnedLogReader {
     if (index <= before.index) return begin;
     const high = await file.size();
     const search = { salt, index, low: begin.offset, high, distanceMax: 0 };
-    const found = await findWriteMarkBeforeIndex(file, search);
+    const found = await findWriteHeaderBeforeIndex(file, search);
     if (found === undefined) return begin;
     const { firstIndex, chain } = found.mark;
     return { offset: found.offset, index: firstIndex - 1, chain };
@@ -172,6 +172,10 @@ async function isEnd(
   salt: Buffer,
   { offset, index }: { readonly offset: number; readonly index: number },
 ): Promise<boolean> {
-  const next = await findFirstWriteMark(file, { start: offset + 1, end: await file.size(), salt });
+  const next = await findFirstWriteHeader(file, {
+    start: offset + 1,
+    end: await file.size(),
+    salt,
+  });
   return next === undefined || next.mark.durableIndex <= index;
 }

@@ -19,12 +19,12 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import type { LogAppend } from "../log.ts";
+import type { LogRecordToAppend } from "../log.ts";
 import { chunksByteLength, encodeRecordHeader, recordHeaderBytes } from "../record.ts";
 import type { LogEndFile } from "./log-end.ts";
 import {
-  encodeWriteMark,
-  writeMarkBytes,
+  encodeWriteHeader,
+  writeHeaderBytes,
   segmentHeaderBytes,
   segmentName,
 } from "./segment-format.ts";
@@ -52,7 +52,7 @@ export interface SegmentLogDependencies {
 }
 
 /** Callbacks for the log that the appender belongs to. */
-export interface AppenderEvents {
+export interface SegmentAppenderListener {
   /** Called when writes move to a new segment. All records before `firstIndex` are then durable. */
   segmentBegun(firstIndex: number): void;
   written(start: ScanStart): void;
@@ -78,7 +78,7 @@ export class SegmentAppender {
   readonly #components: SegmentLogDependencies;
   readonly #directory: string;
   readonly #settings: SegmentLogSettings;
-  readonly #events: AppenderEvents;
+  readonly #events: SegmentAppenderListener;
   readonly #end: LogEndFile;
   #writer: SegmentWriter;
   #tip: LogPosition;
@@ -110,7 +110,7 @@ export class SegmentAppender {
       readonly position: LogPosition;
       /** Writes the end of the log to its own file. */
       readonly end: LogEndFile;
-      readonly events: AppenderEvents;
+      readonly events: SegmentAppenderListener;
     },
   ) {
     this.#components = components;
@@ -133,7 +133,7 @@ export class SegmentAppender {
     return this.#writer.size;
   }
 
-  async append(record: LogAppend): Promise<void> {
+  async append(record: LogRecordToAppend): Promise<void> {
     if (this.#closing !== undefined) throw closedError();
     if (this.#broken !== undefined) throw this.#broken;
     const bodyBytes = chunksByteLength(record.chunks);
@@ -235,7 +235,7 @@ export class SegmentAppender {
   async #writeBatch(batch: readonly PendingAppend[]): Promise<void> {
     const last = batch.at(-1);
     assert(last !== undefined, "A batch is not empty");
-    let byteLength = writeMarkBytes;
+    let byteLength = writeHeaderBytes;
     for (const pending of batch) byteLength += pending.byteLength;
     const end = this.#writer.offset + byteLength;
     const isEmpty = this.#writer.offset === segmentHeaderBytes;
@@ -249,7 +249,7 @@ export class SegmentAppender {
     this.#needsClosingMark = true;
     this.#events.written({ offset, index: before.index, chain: before.chain });
     if (this.#isPeriodic) this.#planFlush();
-    else this.#noteSynced(this.#writer, startMs);
+    else this.#markSynced(this.#writer, startMs);
   }
 
   #markFor(byteLength: number): Buffer {
@@ -259,14 +259,14 @@ export class SegmentAppender {
       byteLength,
       chain: this.#head.chain,
     };
-    return encodeWriteMark({ offset: this.#writer.offset, mark }, this.#writer.header.salt);
+    return encodeWriteHeader({ offset: this.#writer.offset, mark }, this.#writer.header.salt);
   }
 
   async #roll(): Promise<void> {
     if (this.#isPeriodic) await this.#sync();
     const { disk, random } = this.#components;
     const complete = this.#writer;
-    const place = {
+    const segmentFile = {
       directory: this.#directory,
       path: this.#nextSegmentPath(),
       header: {
@@ -275,7 +275,7 @@ export class SegmentAppender {
         hasEnd: this.#end.isKept,
       },
     };
-    this.#writer = await SegmentWriter.create(disk, place, complete.options);
+    this.#writer = await SegmentWriter.create(disk, segmentFile, complete.options);
     this.#synced = { position: this.#head, offset: this.#writer.offset };
     this.#events.segmentBegun(this.#head.index + 1);
     await complete.complete();
@@ -325,7 +325,7 @@ export class SegmentAppender {
     this.#reportSynced(startMs);
   }
 
-  #noteSynced(writer: SegmentWriter, startMs: number): void {
+  #markSynced(writer: SegmentWriter, startMs: number): void {
     this.#synced = { position: this.#head, offset: writer.offset };
     this.#reportSynced(startMs);
   }
@@ -407,7 +407,7 @@ export class SegmentAppender {
     if (!this.#needsClosingMark) return;
     if (this.#isPeriodic) await this.#sync();
     try {
-      await this.#writer.write([this.#markFor(writeMarkBytes)], writeMarkBytes);
+      await this.#writer.write([this.#markFor(writeHeaderBytes)], writeHeaderBytes);
       if (this.#isPeriodic) await this.#writer.sync();
     } catch {
       // Ignore the error: the closing write only helps to detect damage, and all records are

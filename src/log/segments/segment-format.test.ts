@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../base/ids.ts";
 import {
-  decodeWriteMark,
+  decodeWriteHeader,
   decodeSegmentHeader,
-  encodeWriteMark,
+  encodeWriteHeader,
   encodeSegmentHeader,
-  findWriteMark,
-  writeMarkBytes,
+  findWriteHeader,
+  writeHeaderBytes,
   parseSegmentName,
   segmentName,
 } from "./segment-format.ts";
@@ -43,33 +43,33 @@ test("decodeSegmentHeader() finds every flipped bit", () => {
   }
 });
 
-test("decodeWriteMark() accepts a mark only at its own offset and with its own salt", () => {
-  const bytes = encodeWriteMark({ offset: 4096, mark }, salt);
+test("decodeWriteHeader() accepts a mark only at its own offset and with its own salt", () => {
+  const bytes = encodeWriteHeader({ offset: 4096, mark }, salt);
   assert.equal(bytes.subarray(4).toString("hex").slice(0, 8), "ffffffff");
-  assert.deepEqual(decodeWriteMark(bytes, 0, { offset: 4096, salt }), mark);
-  assert.equal(decodeWriteMark(bytes, 0, { offset: 4097, salt }), undefined);
-  assert.equal(decodeWriteMark(bytes, 0, { offset: 4096, salt: Buffer.alloc(8) }), undefined);
+  assert.deepEqual(decodeWriteHeader(bytes, 0, { offset: 4096, salt }), mark);
+  assert.equal(decodeWriteHeader(bytes, 0, { offset: 4097, salt }), undefined);
+  assert.equal(decodeWriteHeader(bytes, 0, { offset: 4096, salt: Buffer.alloc(8) }), undefined);
   assert.equal(
-    decodeWriteMark(bytes.subarray(0, writeMarkBytes - 1), 0, { offset: 4096, salt }),
+    decodeWriteHeader(bytes.subarray(0, writeHeaderBytes - 1), 0, { offset: 4096, salt }),
     undefined,
   );
 });
 
-test("decodeWriteMark() finds every flipped bit", () => {
-  const bytes = encodeWriteMark({ offset: 4096, mark }, salt);
+test("decodeWriteHeader() finds every flipped bit", () => {
+  const bytes = encodeWriteHeader({ offset: 4096, mark }, salt);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const flipped = Buffer.from(bytes);
     flipped.writeUInt8(flipped.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
-    assert.equal(decodeWriteMark(flipped, 0, { offset: 4096, salt }), undefined, `bit ${bit}`);
+    assert.equal(decodeWriteHeader(flipped, 0, { offset: 4096, salt }), undefined, `bit ${bit}`);
   }
 });
 
-test("findWriteMark() finds marks among bytes that resemble them", () => {
+test("findWriteHeader() finds marks among bytes that resemble them", () => {
   const noise = Buffer.alloc(50, 0xff);
-  const copied = encodeWriteMark({ offset: 77, mark }, salt);
-  const real = encodeWriteMark({ offset: 1000 + noise.length + writeMarkBytes, mark }, salt);
+  const copied = encodeWriteHeader({ offset: 77, mark }, salt);
+  const real = encodeWriteHeader({ offset: 1000 + noise.length + writeHeaderBytes, mark }, salt);
   const bytes = Buffer.concat([noise, copied, real, noise]);
-  const found = findWriteMark(bytes, 0, { start: 1000, salt });
+  const found = findWriteHeader(bytes, 0, { start: 1000, salt });
   assert.deepEqual(found, { offset: 1082, mark });
-  assert.equal(findWriteMark(bytes, 83, { start: 1000, salt }), undefined);
+  assert.equal(findWriteHeader(bytes, 83, { start: 1000, salt }), undefined);
 });

@@ -35,7 +35,7 @@ import { epoch } from "../../base/ids.ts";
 import { readU64, writeU64 } from "../record.ts";
 
 export const segmentHeaderBytes = 64;
-export const writeMarkBytes = 32;
+export const writeHeaderBytes = 32;
 const formatVersion = 1;
 const magic = Buffer.from("CRNSLOG1", "latin1");
 const markTag = Buffer.from([0xff, 0xff, 0xff, 0xff]);
@@ -58,7 +58,7 @@ export interface SegmentHeader {
   readonly hasEnd: boolean;
 }
 
-export interface WriteMark {
+export interface WriteHeader {
   readonly durableIndex: number;
   readonly firstIndex: number;
   readonly byteLength: number;
@@ -66,9 +66,9 @@ export interface WriteMark {
 }
 
 /** A write mark (the header that starts each write to a segment) and its file offset. */
-export interface WriteMarkAtOffset {
+export interface WriteHeaderAtOffset {
   readonly offset: number;
-  readonly mark: WriteMark;
+  readonly mark: WriteHeader;
 }
 
 const namePattern = /^([0-9a-f]{16})\.segment$/;
@@ -86,7 +86,7 @@ export function parseSegmentName(name: string): number | undefined {
 }
 
 /** Returns the first record index from a legacy `*.log` file name, or undefined for other files. */
-export function parseOldSegmentName(name: string): number | undefined {
+export function parseLegacySegmentName(name: string): number | undefined {
   return indexIn(oldNamePattern.exec(name));
 }
 
@@ -136,8 +136,8 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
 }
 
 /** Encodes a write's header. Its checksum includes the file offset and the segment's salt. */
-export function encodeWriteMark({ offset, mark }: WriteMarkAtOffset, salt: Buffer): Buffer {
-  const bytes = Buffer.allocUnsafe(writeMarkBytes);
+export function encodeWriteHeader({ offset, mark }: WriteHeaderAtOffset, salt: Buffer): Buffer {
+  const bytes = Buffer.allocUnsafe(writeHeaderBytes);
   markTag.copy(bytes, 4);
   writeU64(bytes, mark.durableIndex, 8);
   writeU64(bytes, mark.firstIndex, 16);
@@ -151,17 +151,17 @@ export function encodeWriteMark({ offset, mark }: WriteMarkAtOffset, salt: Buffe
  * Decodes the write mark at `bytes[at]`, whose file offset is `place.offset`. Returns undefined if
  * it is invalid.
  */
-export function decodeWriteMark(
+export function decodeWriteHeader(
   bytes: Buffer,
   at: number,
-  place: { readonly offset: number; readonly salt: Buffer },
-): WriteMark | undefined {
-  if (at + writeMarkBytes > bytes.length) return undefined;
-  // Do the cheap checks first, because findWriteMark() calls this for every ff ff ff ff in the
+  location: { readonly offset: number; readonly salt: Buffer },
+): WriteHeader | undefined {
+  if (at + writeHeaderBytes > bytes.length) return undefined;
+  // Do the cheap checks first, because findWriteHeader() calls this for every ff ff ff ff in the
   // data.
   if (bytes[at + 15] !== 0 || bytes.readUInt32LE(at + 4) !== 0xffffffff) return undefined;
-  const view = bytes.subarray(at, at + writeMarkBytes);
-  if (view.readUInt32LE(0) !== markCrc(view, place)) return undefined;
+  const view = bytes.subarray(at, at + writeHeaderBytes);
+  if (view.readUInt32LE(0) !== markCrc(view, location)) return undefined;
   return {
     durableIndex: readU64(view, 8),
     firstIndex: readU64(view, 16),
@@ -173,15 +173,15 @@ export function decodeWriteMark(
 /**
  * Finds the first write mark at or after `bytes[at]`. `place.start` is the file offset of `bytes`.
  */
-export function findWriteMark(
+export function findWriteHeader(
   bytes: Buffer,
   at: number,
-  place: { readonly start: number; readonly salt: Buffer },
-): WriteMarkAtOffset | undefined {
+  location: { readonly start: number; readonly salt: Buffer },
+): WriteHeaderAtOffset | undefined {
   let tagAt = bytes.indexOf(markTag, at + 4);
   while (tagAt >= 0) {
-    const offset = place.start + tagAt - 4;
-    const mark = decodeWriteMark(bytes, tagAt - 4, { offset, salt: place.salt });
+    const offset = location.start + tagAt - 4;
+    const mark = decodeWriteHeader(bytes, tagAt - 4, { offset, salt: location.salt });
     if (mark !== undefined) return { offset, mark };
     tagAt = bytes.indexOf(markTag, tagAt + 1);
   }
@@ -190,8 +190,8 @@ export function findWriteMark(
 
 const crcPrefix = Buffer.alloc(saltBytes + 8);
 
-function markCrc(bytes: Buffer, place: { offset: number; salt: Buffer }): number {
-  place.salt.copy(crcPrefix, 0);
-  writeU64(crcPrefix, place.offset, saltBytes);
+function markCrc(bytes: Buffer, location: { offset: number; salt: Buffer }): number {
+  location.salt.copy(crcPrefix, 0);
+  writeU64(crcPrefix, location.offset, saltBytes);
   return crc32(bytes.subarray(4), crc32(crcPrefix));
 }

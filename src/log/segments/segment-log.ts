@@ -15,7 +15,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { Epoch, LogIndex } from "../../base/ids.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { withReadOnlyFile } from "../../ports/whole-file.ts";
-import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
+import type { Log, LogRecordToAppend, LogRecord, LogStats } from "../log.ts";
 import { openSegments } from "./open-segments.ts";
 import type { OpenedSegments, TornTail } from "./open-segments.ts";
 import {
@@ -103,7 +103,7 @@ export class SegmentLog implements Log {
       events: {
         segmentBegun: (firstIndex) => this.#addSegment(firstIndex),
         written: (start) => this.#segments.at(-1)?.sparseIndex.note(start),
-        synced: (durationMs) => this.#noteSync(durationMs),
+        synced: (durationMs) => this.#recordSync(durationMs),
       },
     });
   }
@@ -124,7 +124,7 @@ export class SegmentLog implements Log {
     return this.#appender.head.epoch;
   }
 
-  append(record: LogAppend): Promise<void> {
+  append(record: LogRecordToAppend): Promise<void> {
     return this.#appender.append(record);
   }
 
@@ -264,7 +264,7 @@ export class SegmentLog implements Log {
     };
   }
 
-  #noteSync(durationMs: number): void {
+  #recordSync(durationMs: number): void {
     this.#syncCount++;
     for (const listener of this.#syncListeners) listener(durationMs);
   }

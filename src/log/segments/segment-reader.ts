@@ -7,7 +7,7 @@ import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { readSegmentHeader } from "./open-segments.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { SegmentHeader } from "./segment-format.ts";
-import { findWriteMarkBeforeIndex } from "./segment-search.ts";
+import { findWriteHeaderBeforeIndex } from "./segment-search.ts";
 import { SegmentScanner } from "./segment-scanner.ts";
 import type { ScannedWrite, ScanStart } from "./segment-scanner.ts";
 import { segmentCorruptionError } from "./segment-tail.ts";
@@ -86,7 +86,7 @@ async function seek(
     index: before.index,
     chain: before.chain,
   };
-  const found = await findWriteMarkBeforeIndex(file, {
+  const found = await findWriteHeaderBeforeIndex(file, {
     salt,
     index: at.read.from,
     low: nearest.offset,

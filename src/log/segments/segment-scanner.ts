@@ -6,10 +6,10 @@
  * Record bodies stay valid, because the read buffers are never reused.
  */
 import type { DiskFile } from "../../ports/disk.ts";
-import { describeChainMismatch, decodeRecord, isAllZeros } from "../record.ts";
+import { describeRecordChainMismatch, decodeRecord, isAllZeros } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
-import { decodeWriteMark, writeMarkBytes } from "./segment-format.ts";
-import type { LogPosition, WriteMark } from "./segment-format.ts";
+import { decodeWriteHeader, writeHeaderBytes } from "./segment-format.ts";
+import type { LogPosition, WriteHeader } from "./segment-format.ts";
 
 /** A whole, verified write. */
 export interface ScannedWrite {
@@ -17,7 +17,7 @@ export interface ScannedWrite {
   readonly offset: number;
   /** The file offset just after the write. */
   readonly end: number;
-  readonly mark: WriteMark;
+  readonly mark: WriteHeader;
   readonly records: readonly DecodedRecord[];
 }
 
@@ -94,13 +94,13 @@ export class SegmentScanner {
   /** Reads the next write. The scanner does not advance past an end or a fault. */
   async next(): Promise<ScanStep> {
     const offset = this.#offset;
-    const available = await this.#load(writeMarkBytes);
+    const available = await this.#load(writeHeaderBytes);
     const at = offset - this.#bufferOffset;
-    const mark = decodeWriteMark(this.#buffer, at, { offset, salt: this.#options.salt });
+    const mark = decodeWriteHeader(this.#buffer, at, { offset, salt: this.#options.salt });
     if (mark === undefined) {
-      const end = at + Math.min(writeMarkBytes, available);
+      const end = at + Math.min(writeHeaderBytes, available);
       if (isAllZeros(this.#buffer, at, end)) return { kind: "end", offset };
-      return this.#fault(offset, writeMarkBytes, "there is no valid write marker");
+      return this.#fault(offset, writeHeaderBytes, "there is no valid write marker");
     }
     if (mark.firstIndex !== this.#index + 1 || mark.chain !== this.#chain) {
       const problem = `a write from record ${mark.firstIndex} on follows record ${this.#index}`;
@@ -112,16 +112,18 @@ export class SegmentScanner {
     return this.#decodeWrite(mark);
   }
 
-  #decodeWrite(mark: WriteMark): ScanStep {
+  #decodeWrite(mark: WriteHeader): ScanStep {
     const start = this.#offset - this.#bufferOffset;
     const bytes = this.#buffer.subarray(start, start + mark.byteLength);
     const records: DecodedRecord[] = [];
     let previous = { index: this.#index, crc: this.#chain };
-    let at = writeMarkBytes;
+    let at = writeHeaderBytes;
     while (at < bytes.length) {
       const decoded = decodeRecord(bytes, at, this.#options.bodyBytesMax);
       const problem =
-        decoded.kind === "record" ? describeChainMismatch(decoded, previous) : describe(decoded);
+        decoded.kind === "record"
+          ? describeRecordChainMismatch(decoded, previous)
+          : describe(decoded);
       if (decoded.kind !== "record" || problem !== undefined) {
         return this.#fault(this.#offset + at, mark.byteLength, problem ?? "no record");
       }
@@ -160,7 +162,7 @@ export class SegmentScanner {
 }
 
 /** Returns the position of the log after `decoded`. */
-export function positionAfter(decoded: DecodedRecord): LogPosition {
+export function logPositionAfterRecord(decoded: DecodedRecord): LogPosition {
   const { index, time, epoch } = decoded.record;
   return { index, chain: decoded.crc, time, epoch };
 }

@@ -4,8 +4,8 @@
  * See segment-format.ts for why a mark can be recognized anywhere.
  */
 import type { DiskFile } from "../../ports/disk.ts";
-import { findWriteMark, writeMarkBytes, segmentHeaderBytes } from "./segment-format.ts";
-import type { WriteMarkAtOffset } from "./segment-format.ts";
+import { findWriteHeader, writeHeaderBytes, segmentHeaderBytes } from "./segment-format.ts";
+import type { WriteHeaderAtOffset } from "./segment-format.ts";
 
 /**
  * The read size for searching backward from the end of a segment, through its preallocated space.
@@ -18,13 +18,13 @@ const probeWindowBytes = 256 * 1024;
  * The write marks (write headers) found near the end of a segment. Their writes are not verified
  * yet.
  */
-export interface TailWriteMarks {
+export interface TailWriteHeaders {
   /** The header of the last write in the file. */
-  readonly last: WriteMarkAtOffset;
+  readonly last: WriteHeaderAtOffset;
   /**
    * The write header at which to start scanning: the first one in the last block that was searched.
    */
-  readonly from: WriteMarkAtOffset;
+  readonly from: WriteHeaderAtOffset;
 }
 
 /**
@@ -32,20 +32,20 @@ export interface TailWriteMarks {
  * last mark declares durable. A scan from that write covers at least one record and everything that
  * may be torn. If `from` is undefined, the segment must be scanned from its header.
  */
-export async function findTailWriteMarks(
+export async function findTailWriteHeaders(
   file: DiskFile,
   size: number,
   salt: Buffer,
 ): Promise<
-  TailWriteMarks | { readonly last: WriteMarkAtOffset | undefined; readonly from: undefined }
+  TailWriteHeaders | { readonly last: WriteHeaderAtOffset | undefined; readonly from: undefined }
 > {
-  let last: WriteMarkAtOffset | undefined;
+  let last: WriteHeaderAtOffset | undefined;
   let end = size;
   while (end > segmentHeaderBytes) {
     const start = Math.max(segmentHeaderBytes, end - tailWindowBytes);
     // Read slightly past the window's end, to find a write header that straddles two windows.
-    const window = await readWindow(file, start, Math.min(size, end + writeMarkBytes - 1));
-    const marks = marksIn(window, { start, salt });
+    const window = await readWindow(file, start, Math.min(size, end + writeHeaderBytes - 1));
+    const marks = writeHeadersIn(window, { start, salt });
     last ??= marks.at(-1);
     const from = marks[0];
     if (last !== undefined && from !== undefined) {
@@ -60,7 +60,7 @@ export async function findTailWriteMarks(
  * Binary-searches between the offsets `low` and `high` for a write mark at most about `distanceMax`
  * bytes before record `index`. Returns undefined if the scan should simply start at `low`.
  */
-export async function findWriteMarkBeforeIndex(
+export async function findWriteHeaderBeforeIndex(
   file: DiskFile,
   search: {
     readonly salt: Buffer;
@@ -69,12 +69,12 @@ export async function findWriteMarkBeforeIndex(
     readonly high: number;
     readonly distanceMax: number;
   },
-): Promise<WriteMarkAtOffset | undefined> {
+): Promise<WriteHeaderAtOffset | undefined> {
   let { low, high } = search;
-  let found: WriteMarkAtOffset | undefined;
+  let found: WriteHeaderAtOffset | undefined;
   while (high - low > Math.max(search.distanceMax, probeWindowBytes)) {
     const middle = Math.floor((low + high) / 2);
-    const probe = await findFirstWriteMark(file, { start: middle, end: high, salt: search.salt });
+    const probe = await findFirstWriteHeader(file, { start: middle, end: high, salt: search.salt });
     if (probe === undefined || probe.mark.firstIndex > search.index) {
       high = middle;
     } else {
@@ -86,27 +86,30 @@ export async function findWriteMarkBeforeIndex(
 }
 
 /** Finds the first write mark that begins at or after `start` and before `end`. */
-export async function findFirstWriteMark(
+export async function findFirstWriteHeader(
   file: DiskFile,
   range: { readonly start: number; readonly end: number; readonly salt: Buffer },
-): Promise<WriteMarkAtOffset | undefined> {
+): Promise<WriteHeaderAtOffset | undefined> {
   for (let start = range.start; start < range.end; start += probeWindowBytes) {
-    const windowEnd = Math.min(range.end, start + probeWindowBytes) + writeMarkBytes - 1;
+    const windowEnd = Math.min(range.end, start + probeWindowBytes) + writeHeaderBytes - 1;
     const window = await readWindow(file, start, windowEnd);
-    const mark = findWriteMark(window, 0, { start, salt: range.salt });
+    const mark = findWriteHeader(window, 0, { start, salt: range.salt });
     if (mark !== undefined) return mark;
   }
   return undefined;
 }
 
-function marksIn(window: Buffer, place: { start: number; salt: Buffer }): WriteMarkAtOffset[] {
-  const marks: WriteMarkAtOffset[] = [];
+function writeHeadersIn(
+  window: Buffer,
+  location: { start: number; salt: Buffer },
+): WriteHeaderAtOffset[] {
+  const marks: WriteHeaderAtOffset[] = [];
   let at = 0;
   for (;;) {
-    const mark = findWriteMark(window, at, place);
+    const mark = findWriteHeader(window, at, location);
     if (mark === undefined) return marks;
     marks.push(mark);
-    at = mark.offset - place.start + writeMarkBytes;
+    at = mark.offset - location.start + writeHeaderBytes;
   }
 }
 

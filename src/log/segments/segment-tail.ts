@@ -21,9 +21,9 @@ import { CronosError } from "../../base/errors.ts";
 import type { DiskFile } from "../../ports/disk.ts";
 import { isAllZeros } from "../record.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
-import type { LogPosition, WriteMarkAtOffset, SegmentHeader } from "./segment-format.ts";
-import { findTailWriteMarks } from "./segment-search.ts";
-import { positionAfter, SegmentScanner } from "./segment-scanner.ts";
+import type { LogPosition, WriteHeaderAtOffset, SegmentHeader } from "./segment-format.ts";
+import { findTailWriteHeaders } from "./segment-search.ts";
+import { logPositionAfterRecord, SegmentScanner } from "./segment-scanner.ts";
 import type { ScanFault, ScanStart } from "./segment-scanner.ts";
 
 /** The unit in which disks write. */
@@ -49,7 +49,7 @@ export interface SegmentTail {
   readonly tornBytes: number;
 }
 
-export interface TailOptions {
+export interface ReadSegmentTailOptions {
   readonly bodyBytesMax: number;
   /** The earliest write to scan. The caller has already checked everything before it. */
   readonly known?: ScanStart;
@@ -59,11 +59,11 @@ export interface TailOptions {
 export async function readSegmentTail(
   file: DiskFile,
   header: SegmentHeader,
-  { bodyBytesMax, known }: TailOptions,
+  { bodyBytesMax, known }: ReadSegmentTailOptions,
 ): Promise<SegmentTail> {
   const { salt, before } = header;
   const size = await file.size();
-  const { last, from } = await findTailWriteMarks(file, size, salt);
+  const { last, from } = await findTailWriteHeaders(file, size, salt);
   const first = known ?? { ...before, offset: segmentHeaderBytes };
   const start =
     from === undefined || from.offset < first.offset
@@ -80,7 +80,7 @@ export async function readSegmentTail(
       const isSure = scanner.index <= durableIndex && step.offset !== last?.offset;
       if (!isSure) unsure ??= { offset: step.offset, index, chain };
       const newest = step.records.at(-1);
-      if (newest !== undefined) position = positionAfter(newest);
+      if (newest !== undefined) position = logPositionAfterRecord(newest);
       continue;
     }
     const offset = step.kind === "end" ? step.offset : step.writeOffset;
@@ -109,7 +109,7 @@ function refuseDurableLoss(
   found: {
     readonly offset: number;
     readonly index: number;
-    readonly last: WriteMarkAtOffset | undefined;
+    readonly last: WriteHeaderAtOffset | undefined;
     readonly step: { readonly offset: number; readonly problem?: string };
   },
 ): void {

@@ -62,25 +62,25 @@ export class SegmentWriter {
 
   private constructor(
     disk: Disk,
-    place: { file: DiskFile; header: SegmentHeader; offset: number; size: number },
+    segmentFile: { file: DiskFile; header: SegmentHeader; offset: number; size: number },
     options: SegmentWriterOptions,
   ) {
     this.#disk = disk;
-    this.#file = place.file;
-    this.path = place.file.path;
-    this.header = place.header;
-    this.#offset = place.offset;
-    this.#allocatedEnd = Math.max(place.size, place.offset);
+    this.#file = segmentFile.file;
+    this.path = segmentFile.file.path;
+    this.header = segmentFile.header;
+    this.#offset = segmentFile.offset;
+    this.#allocatedEnd = Math.max(segmentFile.size, segmentFile.offset);
     this.options = options;
   }
 
   /** Creates a segment file; its header and its name are durable when this resolves. */
   static async create(
     disk: Disk,
-    place: { directory: string; path: string; header: SegmentHeader },
+    segmentFile: { directory: string; path: string; header: SegmentHeader },
     options: SegmentWriterOptions,
   ): Promise<SegmentWriter> {
-    const { directory, path, header } = place;
+    const { directory, path, header } = segmentFile;
     const file = await open(disk, path, options);
     try {
       // Empty the file, because a failed attempt to start this segment may have left data in it.
@@ -102,11 +102,11 @@ export class SegmentWriter {
    */
   static async resume(
     disk: Disk,
-    place: { path: string; header: SegmentHeader; offset: number; size: number },
+    segmentFile: { path: string; header: SegmentHeader; offset: number; size: number },
     options: SegmentWriterOptions,
   ): Promise<SegmentWriter> {
-    const file = await open(disk, place.path, options);
-    return new SegmentWriter(disk, { ...place, file }, options);
+    const file = await open(disk, segmentFile.path, options);
+    return new SegmentWriter(disk, { ...segmentFile, file }, options);
   }
 
   /** The file offset of the next write. */

@@ -5,7 +5,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { truncateLog, planLogTruncation } from "./truncate-log.ts";
-import { logEndPath } from "./log-end.ts";
+import { logEndFilePath } from "./log-end.ts";
 import { segmentName } from "./segment-format.ts";
 import { openSegmentLog } from "./segment-log.ts";
 import type { SegmentLog } from "./segment-log.ts";
@@ -58,7 +58,7 @@ const cases: Readonly<Record<string, Case>> = {
   "less than the store has": { damage: remove(3, 5, 7), applied: 5, lost: "6 to 7", head: 5 },
   "all segments": { damage: remove(1, 3, 5, 7), applied: 5, lost: "6 to 7", head: 5 },
   "the file `end`": {
-    damage: (disk) => disk.remove(logEndPath(directory)),
+    damage: (disk) => disk.remove(logEndFilePath(directory)),
     applied: 3,
     lost: "8 to undefined",
     head: 7,

@@ -15,11 +15,11 @@ import type { Random } from "../../ports/random.ts";
 import { changeAndSync } from "../../ports/whole-file.ts";
 import { createEmptyLogAfter } from "./begin-log.ts";
 import { listSegmentFiles } from "./log-directory.ts";
-import { LogEndFile, describeMissingLogEnd, readLogEnd } from "./log-end.ts";
+import { LogEndFile, describeMissingLogEnd, readLogEndIndex } from "./log-end.ts";
 import { findNewestSegment, positionOfNewLog } from "./open-segments.ts";
 import { RECORD_BODY_BYTES_MAX } from "./segment-appender.ts";
 import { verifySegments } from "./verify-segments.ts";
-import type { LogProblem, SegmentReport } from "./verify-segments.ts";
+import type { LogProblem, SegmentVerificationReport } from "./verify-segments.ts";
 
 export interface LogTruncationPlan {
   /** The reason for truncating the log, as a sentence without a final period. */
@@ -48,7 +48,7 @@ export async function planLogTruncation(
   directory: string,
   appliedIndex: number,
 ): Promise<LogTruncationPlan | undefined> {
-  const reports: SegmentReport[] = [];
+  const reports: SegmentVerificationReport[] = [];
   const jumps = new Map<number, number>();
   let last = 0;
   const onRecord = (_file: string, { index }: { readonly index: number }): void => {
@@ -56,7 +56,7 @@ export async function planLogTruncation(
     last = index;
   };
   for await (const report of verifySegments(disk, directory, { onRecord })) reports.push(report);
-  const known = await readLogEnd(disk, directory);
+  const known = await readLogEndIndex(disk, directory);
   const damages = reports.flatMap(({ file, problems }): Damage[] => {
     return problems.map((problem) => ({ ...problem, file }));
   });

@@ -6,7 +6,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { openSegmentLog } from "./segment-log.ts";
 import { verifySegments } from "./verify-segments.ts";
-import type { SegmentReport } from "./verify-segments.ts";
+import type { SegmentVerificationReport } from "./verify-segments.ts";
 
 const directory = "/log";
 const recordCount = 40;
@@ -24,13 +24,13 @@ async function makeLog(isClosed = true): Promise<SimulatedDisk> {
   return disk.kill();
 }
 
-async function verify(disk: SimulatedDisk): Promise<SegmentReport[]> {
-  const reports: SegmentReport[] = [];
+async function verify(disk: SimulatedDisk): Promise<SegmentVerificationReport[]> {
+  const reports: SegmentVerificationReport[] = [];
   for await (const report of verifySegments(disk, directory)) reports.push(report);
   return reports;
 }
 
-function problemsOf(reports: readonly SegmentReport[]): string[] {
+function problemsOf(reports: readonly SegmentVerificationReport[]): string[] {
   return reports.flatMap(({ file, problems }) =>
     problems.map(({ offset, problem }) => `${file} ${offset} ${problem}`),
   );
@@ -39,7 +39,7 @@ function problemsOf(reports: readonly SegmentReport[]): string[] {
 test("verifySegments() counts the contents of an intact log", async () => {
   const disk = await makeLog();
   const seen: number[] = [];
-  const reports: SegmentReport[] = [];
+  const reports: SegmentVerificationReport[] = [];
   const options = { onRecord: (_file: string, { index }: { index: number }) => seen.push(index) };
   for await (const report of verifySegments(disk, directory, options)) reports.push(report);
   assert.deepEqual(problemsOf(reports), []);

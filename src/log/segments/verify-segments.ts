@@ -15,7 +15,7 @@ import { segmentHeaderBytes } from "./segment-format.ts";
 import type { SegmentHeader } from "./segment-format.ts";
 import { SegmentScanner } from "./segment-scanner.ts";
 import type { ScanEnd, ScanFault, ScanStart } from "./segment-scanner.ts";
-import { findFirstWriteMark } from "./segment-search.ts";
+import { findFirstWriteHeader } from "./segment-search.ts";
 import { readSegmentTail } from "./segment-tail.ts";
 
 export interface LogProblem {
@@ -25,7 +25,7 @@ export interface LogProblem {
   readonly after: number;
 }
 
-export interface SegmentReport {
+export interface SegmentVerificationReport {
   readonly file: string;
   readonly firstIndex: number;
   /** Newest record that could be read; firstIndex - 1 when there is none. */
@@ -51,7 +51,7 @@ export async function* verifySegments(
   disk: Disk,
   directory: string,
   options: VerifyOptions = {},
-): AsyncGenerator<SegmentReport, void> {
+): AsyncGenerator<SegmentVerificationReport, void> {
   const segments = await listSegmentFiles(disk, directory);
   let before: Ending | undefined;
   for (const [at, { firstIndex, path }] of segments.entries()) {
@@ -105,7 +105,7 @@ class SegmentVerification {
     this.#lastIndex = segment.firstIndex - 1;
   }
 
-  async verify(): Promise<SegmentReport> {
+  async verify(): Promise<SegmentVerificationReport> {
     const bytes = await this.#file.size();
     const header = await this.#readHeader(bytes);
     if (header !== undefined) {
@@ -168,7 +168,7 @@ class SegmentVerification {
       });
       const stop = await this.#scanWrites(scanner);
       const range = { start: stop.offset + 1, end: bytes, salt };
-      const next = await findFirstWriteMark(this.#file, range);
+      const next = await findFirstWriteHeader(this.#file, range);
       const isEnd = this.#isLast
         ? await this.#isTail(header, start, stop)
         : stop.kind === "end" && next === undefined;

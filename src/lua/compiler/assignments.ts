@@ -5,13 +5,13 @@ import type { UpvalueCell } from "../runtime/values.ts";
 import { noopStatement, assignVariables } from "./control.ts";
 import type { CompiledStatement, VariableSetter } from "./control.ts";
 import {
-  compileKey,
-  compileList,
-  compileValue,
+  compileTableKey,
+  compileExpressionList,
+  compileSingleValue,
   constantExpression,
   resolveConstantValue,
 } from "./expressions.ts";
-import type { CompiledExpression, LocalVariable, Scope } from "./scope.ts";
+import type { CompiledExpression, LocalVariable, LexicalScope } from "./scope.ts";
 
 type Assignment = Pick<ast.AssignmentStatement, "variables" | "init">;
 
@@ -30,18 +30,21 @@ export function createLocalInitializer({ slot, isCell }: LocalVariable): Variabl
   return (frame, value) => void (frame.slots[slot] = value);
 }
 
-export function declareLocals(names: readonly ast.Identifier[], scope: Scope): VariableSetter[] {
+export function declareLocals(
+  names: readonly ast.Identifier[],
+  scope: LexicalScope,
+): VariableSetter[] {
   return names.map((node) => createLocalInitializer(scope.declare(node.name, node)));
 }
 
-export function compileLocal(
+export function compileLocalStatement(
   { variables, init }: Pick<ast.LocalStatement, "variables" | "init">,
-  scope: Scope,
+  scope: LexicalScope,
 ): CompiledStatement {
   if (variables.length === 1 && init.length === 1) {
     return compileOneLocal(variables[0] as ast.Identifier, init[0] as ast.Expression, scope);
   }
-  const values = compileList(init, scope);
+  const values = compileExpressionList(init, scope);
   const stores = declareLocals(variables, scope);
   return (frame) => void assignVariables(frame, stores, values(frame));
 }
@@ -49,7 +52,7 @@ export function compileLocal(
 function compileOneLocal(
   node: ast.Identifier,
   init: ast.Expression,
-  scope: Scope,
+  scope: LexicalScope,
 ): CompiledStatement {
   const { isComplete, assigned } = scope.unit.usage;
   const known = isComplete && !assigned.has(node) ? resolveConstantValue(init, scope) : undefined;
@@ -57,7 +60,7 @@ function compileOneLocal(
     scope.declare(node.name, node, { value: known });
     return noopStatement;
   }
-  const value = compileValue(init, scope);
+  const value = compileSingleValue(init, scope);
   const { slot, isCell } = scope.declare(node.name, node);
   if (isCell) return (frame) => void (frame.slots[slot] = { value: value(frame) });
   return (frame) => void (frame.slots[slot] = value(frame));
@@ -65,7 +68,7 @@ function compileOneLocal(
 
 export function compileAssignment(
   { variables, init }: Assignment,
-  scope: Scope,
+  scope: LexicalScope,
 ): CompiledStatement {
   const targets: (VariableSetter | FieldTarget)[] = [];
   for (const variable of variables) {
@@ -73,12 +76,12 @@ export function compileAssignment(
   }
   if (targets.length === 1 && init.length === 1) {
     const target = targets[0] as VariableSetter | FieldTarget;
-    const value = compileValue(init[0] as ast.Expression, scope);
+    const value = compileSingleValue(init[0] as ast.Expression, scope);
     if (typeof target === "function") return (frame) => void target(frame, value(frame));
     const { base, key, assign } = target;
     return (frame) => void assign(base(frame), key(frame), value(frame));
   }
-  const list = compileList(init, scope);
+  const list = compileExpressionList(init, scope);
   return (frame) => {
     // Evaluate all target tables and keys before assigning, so that in `i, t[i] = 1, 2` the key is
     // the old i.
@@ -101,13 +104,17 @@ export function compileAssignment(
  */
 function compileTarget(
   node: Assignment["variables"][number],
-  scope: Scope,
+  scope: LexicalScope,
   last: ast.Node,
 ): VariableSetter | FieldTarget {
   scope.steps++;
   if (node.type !== "Identifier") {
     const assign = createFieldAssigner(scope.site(last, node.base));
-    return { base: compileValue(node.base, scope), key: compileKey(node, scope), assign };
+    return {
+      base: compileSingleValue(node.base, scope),
+      key: compileTableKey(node, scope),
+      assign,
+    };
   }
   scope.note(node.name, "assigned");
   const variable = scope.resolve(node.name);

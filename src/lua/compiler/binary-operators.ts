@@ -7,7 +7,7 @@ import {
   concatenate,
   divide,
   equals,
-  isAtMost,
+  isLessOrEqual,
   isLess,
   modulo,
   multiply,
@@ -18,13 +18,13 @@ import type { SourceLocation } from "../runtime/state.ts";
 import { isTruthy } from "../runtime/values.ts";
 import type { CompiledExpression } from "./scope.ts";
 
-type Build = (
+type OperatorCompiler = (
   left: CompiledExpression,
   right: CompiledExpression,
   site: SourceLocation,
 ) => CompiledExpression;
 
-export const binaryOperators: Readonly<Record<string, Build>> = {
+export const binaryOperatorCompilers: Readonly<Record<string, OperatorCompiler>> = {
   "+": (left, right, site) => (frame) => {
     const a = left(frame);
     const b = right(frame);
@@ -51,14 +51,14 @@ export const binaryOperators: Readonly<Record<string, Build>> = {
   "==": (left, right, site) => (frame) => equals(left(frame), right(frame), site),
   "~=": (left, right, site) => (frame) => !equals(left(frame), right(frame), site),
   "<": (left, right, site) => (frame) => isLess(left(frame), right(frame), site),
-  "<=": (left, right, site) => (frame) => isAtMost(left(frame), right(frame), site),
+  "<=": (left, right, site) => (frame) => isLessOrEqual(left(frame), right(frame), site),
   ">": (left, right, site) => (frame) => {
     const a = left(frame);
     return isLess(right(frame), a, site);
   },
   ">=": (left, right, site) => (frame) => {
     const a = left(frame);
-    return isAtMost(right(frame), a, site);
+    return isLessOrEqual(right(frame), a, site);
   },
   and: (left, right) => (frame) => {
     const a = left(frame);

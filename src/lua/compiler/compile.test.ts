@@ -3,15 +3,15 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { languageCases, withPrintedResults } from "../../../test/support/lua-cases.ts";
 import { evalLua } from "../../../test/support/run-lua.ts";
-import { LimitExceeded } from "../runtime/meter.ts";
+import { ScriptLimitExceeded } from "../runtime/meter.ts";
 import { LuaError } from "../runtime/state.ts";
 
-test("compile() follows Lua 5.1", () => {
+test("compileLuaChunk() follows Lua 5.1", () => {
   for (const [source, shown] of languageCases)
     assert.equal(evalLua(withPrintedResults(source)), shown, source);
 });
 
-test("compile() shares a function between runs only if no script can observe it", () => {
+test("compileLuaChunk() shares a function between runs only if no script can observe it", () => {
   const sources = [
     "local function f(n) if n == 0 then return 1 end return n * f(n - 1) end return f(4) == 24",
     "local function f() return 1 end local function g() return f() end f = math.max; " +
@@ -27,14 +27,14 @@ test("compile() shares a function between runs only if no script can observe it"
   for (const source of sources) assert.equal(evalLua(source), true, source);
 });
 
-test("compile() rejects source that is nested too deeply", () => {
+test("compileLuaChunk() rejects source that is nested too deeply", () => {
   for (const expression of ["(".repeat(30_000), `1${"+1".repeat(2_000)}`]) {
     const value = "user_script:1: chunk has too many syntax levels";
     assert.throws(() => evalLua(`return ${expression}`), { value });
   }
 });
 
-test("compile() runs damaged source or throws a Lua error", () => {
+test("compileLuaChunk() runs damaged source or throws a Lua error", () => {
   const sources = fc.constantFrom(...languageCases.map(([source]) => source));
   const insertions = fc.string({ maxLength: 2 });
   fc.assert(
@@ -42,7 +42,7 @@ test("compile() runs damaged source or throws a Lua error", () => {
       try {
         evalLua(source.slice(0, at) + inserted + source.slice(at + removed), { steps: 20_000 });
       } catch (error) {
-        assert.ok(error instanceof LuaError || error instanceof LimitExceeded, String(error));
+        assert.ok(error instanceof LuaError || error instanceof ScriptLimitExceeded, String(error));
       }
     }),
     { numRuns: 1_000 },

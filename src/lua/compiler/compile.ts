@@ -3,8 +3,14 @@ import type * as ast from "luaparse";
 import { must } from "../../base/assert.ts";
 import { chargeAllocation } from "../runtime/meter.ts";
 import { Closure } from "../runtime/values.ts";
-import type { UpvalueCell, Prototype, CallResults, Table, Value } from "../runtime/values.ts";
-import { compileAssignment, compileLocal, declareLocals } from "./assignments.ts";
+import type {
+  UpvalueCell,
+  FunctionPrototype,
+  CallResults,
+  Table,
+  Value,
+} from "../runtime/values.ts";
+import { compileAssignment, compileLocalStatement, declareLocals } from "./assignments.ts";
 import {
   ifStatement,
   breakStatement,
@@ -20,26 +26,29 @@ import {
 import type { IfClause, CompiledStatement } from "./control.ts";
 import {
   compileCall,
-  compileList,
-  compileValue,
+  compileExpressionList,
+  compileSingleValue,
   constantExpression,
   fixedLengthExpressionList,
   isCall,
   isMultiValue,
 } from "./expressions.ts";
 import { parse } from "./parse.ts";
-import { Scope, VariableUsage } from "./scope.ts";
+import { LexicalScope, VariableUsage } from "./scope.ts";
 import type { CompiledExpression, LocalVariable, CompilationUnit } from "./scope.ts";
 
 const CLOSURE_BYTES = 100;
 const UPVALUE_BYTES = 56;
 
 /** `chunk` names the source in errors. `globals` must be read-only. Throws LuaError. */
-export function compile(source: string, chunk: string, globals: Table): Closure {
+export function compileLuaChunk(source: string, chunk: string, globals: Table): Closure {
   const usage = new VariableUsage();
   const unit: CompilationUnit = { ...parse(source, chunk), chunk, globals, usage, compileFunction };
-  const pass = (): Prototype => {
-    return compileBody(unit.tree.body, new Scope(unit), { parameters: [], hasVarargs: true });
+  const pass = (): FunctionPrototype => {
+    return compileBody(unit.tree.body, new LexicalScope(unit), {
+      parameters: [],
+      hasVarargs: true,
+    });
   };
   // The first pass finds out which variables are captured or never reassigned. A second pass uses
   // that.
@@ -48,8 +57,8 @@ export function compile(source: string, chunk: string, globals: Table): Closure 
   return new Closure(usage.captured.size === 0 ? first : pass(), []);
 }
 
-function compileFunction(node: ast.FunctionDeclaration, outer: Scope): CompiledExpression {
-  const scope = new Scope(outer.unit, outer);
+function compileFunction(node: ast.FunctionDeclaration, outer: LexicalScope): CompiledExpression {
+  const scope = new LexicalScope(outer.unit, outer);
   const code = compilePrototype(node, scope);
   const names = [...scope.upvalues.keys()];
   outer.unit.usage.outerNames.set(node, names);
@@ -62,7 +71,7 @@ function compileFunction(node: ast.FunctionDeclaration, outer: Scope): CompiledE
   );
 }
 
-function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototype {
+function compilePrototype(node: ast.FunctionDeclaration, scope: LexicalScope): FunctionPrototype {
   const isMethod = node.identifier?.type === "MemberExpression" && node.identifier.indexer === ":";
   const parameters = isMethod ? [scope.declare("self", node)] : [];
   for (const each of node.parameters) {
@@ -77,7 +86,7 @@ function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototyp
  * the outer function: the index of a local or, if negative, the bitwise complement of an upvalue
  * index.
  */
-function instantiating(code: Prototype, sources: readonly number[]): CompiledExpression {
+function instantiating(code: FunctionPrototype, sources: readonly number[]): CompiledExpression {
   return ({ slots, upvalues }) => {
     chargeAllocation(CLOSURE_BYTES + UPVALUE_BYTES * sources.length);
     return new Closure(
@@ -89,9 +98,9 @@ function instantiating(code: Prototype, sources: readonly number[]): CompiledExp
 
 function compileBody(
   nodes: readonly ast.Statement[],
-  scope: Scope,
+  scope: LexicalScope,
   { parameters, hasVarargs }: { parameters: readonly LocalVariable[]; hasVarargs: boolean },
-): Prototype {
+): FunctionPrototype {
   const prologue = parameters.filter(({ isCell }) => isCell).map(movingToCell);
   const body = block(scope, () => [...prologue, ...compileAll(nodes, scope)]);
   const { slots, nesting } = scope;
@@ -102,21 +111,24 @@ function movingToCell({ slot }: LocalVariable): CompiledStatement {
   return ({ slots }) => void (slots[slot] = { value: slots[slot] as Value });
 }
 
-function block(scope: Scope, statements: () => readonly CompiledStatement[]): CompiledStatement {
+function block(
+  scope: LexicalScope,
+  statements: () => readonly CompiledStatement[],
+): CompiledStatement {
   return scope.block(() => blockStatement(statements(), scope.steps));
 }
 
-function compileAll(nodes: readonly ast.Statement[], scope: Scope): CompiledStatement[] {
+function compileAll(nodes: readonly ast.Statement[], scope: LexicalScope): CompiledStatement[] {
   return nodes.map((node) => {
     scope.enter(node);
     return scope.leave(compileStatement(node, scope));
   });
 }
 
-function compileStatement(node: ast.Statement, scope: Scope): CompiledStatement {
+function compileStatement(node: ast.Statement, scope: LexicalScope): CompiledStatement {
   switch (node.type) {
     case "LocalStatement":
-      return compileLocal(node, scope);
+      return compileLocalStatement(node, scope);
     case "AssignmentStatement":
       return compileAssignment(node, scope);
     case "CallStatement":
@@ -142,16 +154,16 @@ function compileStatement(node: ast.Statement, scope: Scope): CompiledStatement 
   }
 }
 
-function compileDeclaration(node: ast.FunctionDeclaration, scope: Scope): CompiledStatement {
+function compileDeclaration(node: ast.FunctionDeclaration, scope: LexicalScope): CompiledStatement {
   const name = must(node.identifier ?? undefined);
   const assignment = { variables: [name], init: [node] };
   if (!node.isLocal || name.type !== "Identifier") return compileAssignment(assignment, scope);
   if (!isFixed(node, name, scope)) {
-    return declaring(scope.declare(name.name, name), compileValue(node, scope));
+    return declaring(scope.declare(name.name, name), compileSingleValue(node, scope));
   }
   const fixed: UpvalueCell = { value: undefined };
   scope.declare(name.name, name, fixed);
-  fixed.value = new Closure(compilePrototype(node, new Scope(scope.unit, scope)), []);
+  fixed.value = new Closure(compilePrototype(node, new LexicalScope(scope.unit, scope)), []);
   return noopStatement;
 }
 
@@ -160,7 +172,7 @@ function compileDeclaration(node: ast.FunctionDeclaration, scope: Scope): Compil
  * scripts, which define dozens of functions and call few. Sharing is unobservable if the function
  * is only ever called, never compared or stored.
  */
-function isFixed(node: ast.FunctionDeclaration, own: ast.Identifier, scope: Scope): boolean {
+function isFixed(node: ast.FunctionDeclaration, own: ast.Identifier, scope: LexicalScope): boolean {
   const { isComplete, assigned, read, outerNames } = scope.unit.usage;
   if (!isComplete || assigned.has(own) || read.has(own)) return false;
   return must(outerNames.get(node)).every((name) => name === own.name || scope.find(name)?.fixed);
@@ -184,18 +196,20 @@ function declaring(
 
 function compileResults(
   nodes: readonly ast.Expression[],
-  scope: Scope,
+  scope: LexicalScope,
 ): CompiledExpression<CallResults> {
   const [only] = nodes;
-  if (only === undefined || nodes.length > 1) return compileList(nodes, scope);
-  if (!isMultiValue(only, scope)) return compileValue(only, scope);
-  return isCall(only) ? compileCall(only, scope, true) : compileList(nodes, scope);
+  if (only === undefined || nodes.length > 1) return compileExpressionList(nodes, scope);
+  if (!isMultiValue(only, scope)) return compileSingleValue(only, scope);
+  return isCall(only) ? compileCall(only, scope, true) : compileExpressionList(nodes, scope);
 }
 
-function compileClause(node: ast.IfStatement["clauses"][number], scope: Scope): IfClause {
+function compileClause(node: ast.IfStatement["clauses"][number], scope: LexicalScope): IfClause {
   return {
     condition:
-      node.type === "ElseClause" ? constantExpression(true) : compileValue(node.condition, scope),
+      node.type === "ElseClause"
+        ? constantExpression(true)
+        : compileSingleValue(node.condition, scope),
     body: block(scope, () => compileAll(node.body, scope)),
   };
 }
@@ -203,21 +217,21 @@ function compileClause(node: ast.IfStatement["clauses"][number], scope: Scope): 
 /** The condition of `repeat` sees the variables of the body. */
 function compileIteration(
   node: ast.WhileStatement | ast.RepeatStatement,
-  scope: Scope,
+  scope: LexicalScope,
 ): CompiledStatement[] {
   const { type, condition, body } = node;
   return type === "WhileStatement"
-    ? [conditionalBreak(compileValue(condition, scope), false), ...compileAll(body, scope)]
-    : [...compileAll(body, scope), conditionalBreak(compileValue(condition, scope), true)];
+    ? [conditionalBreak(compileSingleValue(condition, scope), false), ...compileAll(body, scope)]
+    : [...compileAll(body, scope), conditionalBreak(compileSingleValue(condition, scope), true)];
 }
 
-function compileFor(node: ast.ForNumericStatement | ast.ForGenericStatement, scope: Scope) {
+function compileFor(node: ast.ForNumericStatement | ast.ForGenericStatement, scope: LexicalScope) {
   const isNumeric = node.type === "ForNumericStatement";
   const bound = (part: ast.Expression | null) =>
-    part ? compileValue(part, scope) : constantExpression(1);
+    part ? compileSingleValue(part, scope) : constantExpression(1);
   const header = isNumeric
     ? fixedLengthExpressionList([node.start, node.end, node.step].map(bound))
-    : compileList(node.iterators, scope);
+    : compileExpressionList(node.iterators, scope);
   const names = isNumeric ? [node.variable] : node.variables;
   const site = scope.site(must(names[0]));
   return scope.block(() => {

@@ -1,18 +1,18 @@
 /** Closures for blocks, branches and loops, built from their compiled parts. */
-import { call } from "../runtime/calls.ts";
+import { callLuaValue } from "../runtime/calls.ts";
 import { chargeSteps } from "../runtime/meter.ts";
-import { toNumber } from "../runtime/numbers.ts";
-import { errorAt } from "../runtime/state.ts";
+import { coerceToLuaNumber } from "../runtime/numbers.ts";
+import { luaErrorAt } from "../runtime/state.ts";
 import type { SourceLocation } from "../runtime/state.ts";
 import { isTruthy, resultsToArray } from "../runtime/values.ts";
-import type { Frame, CallResults, Value } from "../runtime/values.ts";
+import type { CallFrame, CallResults, Value } from "../runtime/values.ts";
 import type { CompiledExpression } from "./scope.ts";
 
 /** The way a statement ended. Undefined means that execution continues with the next statement. */
 type Exit = "break" | "return" | undefined;
 export type CompiledStatement = CompiledExpression<Exit>;
 /** Gives a variable a value. */
-export type VariableSetter = (frame: Frame, value: Value) => void;
+export type VariableSetter = (frame: CallFrame, value: Value) => void;
 
 /** A no-op, for statements that were fully evaluated at compile time. */
 export const noopStatement: CompiledStatement = () => undefined;
@@ -94,8 +94,8 @@ export interface ForLoop {
 export function numericForStatement({ header, variables, body, site }: ForLoop): CompiledStatement {
   const store = variables[0] as VariableSetter;
   const numberOf = (value: Value, role: string): number => {
-    const number = toNumber(value);
-    if (number === undefined) throw errorAt(site, `'for' ${role} must be a number`);
+    const number = coerceToLuaNumber(value);
+    if (number === undefined) throw luaErrorAt(site, `'for' ${role} must be a number`);
     return number;
   };
   return (frame) => {
@@ -117,7 +117,7 @@ export function genericForStatement({ header, variables, body, site }: ForLoop):
   return (frame) => {
     const [iterator, subject, first] = header(frame);
     for (let control = first; ;) {
-      const values = resultsToArray(call(iterator, [subject, control], site));
+      const values = resultsToArray(callLuaValue(iterator, [subject, control], site));
       control = values[0];
       if (control === undefined) return undefined;
       assignVariables(frame, variables, values);
@@ -128,7 +128,7 @@ export function genericForStatement({ header, variables, body, site }: ForLoop):
 }
 
 export function assignVariables(
-  frame: Frame,
+  frame: CallFrame,
   stores: readonly VariableSetter[],
   values: readonly Value[],
 ): void {

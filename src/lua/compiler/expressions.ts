@@ -1,7 +1,7 @@
 /** Compiles expressions to closures over a frame. */
 import type * as ast from "luaparse";
 import { must } from "../../base/assert.ts";
-import { call } from "../runtime/calls.ts";
+import { callLuaValue } from "../runtime/calls.ts";
 import { chargeAllocation } from "../runtime/meter.ts";
 import { checkTableKey, getIndexedValue, lengthOf, negate } from "../runtime/operators.ts";
 import type { SourceLocation } from "../runtime/state.ts";
@@ -14,25 +14,25 @@ import {
   BYTES_PER_ARRAY_ELEMENT,
 } from "../runtime/values.ts";
 import type { UpvalueCell, CallResults, Value } from "../runtime/values.ts";
-import { binaryOperators } from "./binary-operators.ts";
+import { binaryOperatorCompilers } from "./binary-operators.ts";
 import { nodeEndOffset, decodeStringLiteral } from "./parse.ts";
-import type { CompiledExpression, Scope } from "./scope.ts";
+import type { CompiledExpression, LexicalScope } from "./scope.ts";
 
 type Call = ast.CallExpression | ast.StringCallExpression | ast.TableCallExpression;
 
 /** Compiles an expression, keeping only its first value. */
-export function compileValue(node: ast.Expression, scope: Scope): CompiledExpression {
+export function compileSingleValue(node: ast.Expression, scope: LexicalScope): CompiledExpression {
   if (node.type === "Identifier") scope.note(node.name, "read");
   return compileCallee(node, scope);
 }
 
-function compileCallee(node: ast.Expression, scope: Scope): CompiledExpression {
+function compileCallee(node: ast.Expression, scope: LexicalScope): CompiledExpression {
   scope.enter(node);
   const known = resolveConstantValue(node, scope);
   return scope.leave(known === undefined ? compileNode(node, scope) : constantExpression(known));
 }
 
-function compileNode(node: ast.Expression, scope: Scope): CompiledExpression {
+function compileNode(node: ast.Expression, scope: LexicalScope): CompiledExpression {
   switch (node.type) {
     case "NilLiteral":
       return constantExpression(undefined);
@@ -48,8 +48,8 @@ function compileNode(node: ast.Expression, scope: Scope): CompiledExpression {
     case "MemberExpression":
     case "IndexExpression":
       return indexing(
-        compileValue(node.base, scope),
-        compileKey(node, scope),
+        compileSingleValue(node.base, scope),
+        compileTableKey(node, scope),
         scope.site(node, node.base),
       );
     case "FunctionDeclaration":
@@ -60,9 +60,9 @@ function compileNode(node: ast.Expression, scope: Scope): CompiledExpression {
       return compileUnary(node, scope);
     case "BinaryExpression":
     case "LogicalExpression":
-      return must(binaryOperators[node.operator])(
-        compileValue(node.left, scope),
-        compileValue(node.right, scope),
+      return must(binaryOperatorCompilers[node.operator])(
+        compileSingleValue(node.left, scope),
+        compileSingleValue(node.right, scope),
         scope.site(node, node.left, node.right),
       );
     default: {
@@ -86,7 +86,7 @@ function interned(text: string): string {
  * Resolves a read-only name such as `type` or `redis.call` at compile time. Returns undefined for
  * others.
  */
-export function resolveConstantValue(node: ast.Expression, scope: Scope): Value {
+export function resolveConstantValue(node: ast.Expression, scope: LexicalScope): Value {
   if (node.type === "MemberExpression" && node.base.type === "Identifier") {
     const library = resolveConstantValue(node.base, scope);
     return library instanceof Table ? ifFixed(library.get(node.identifier.name)) : undefined;
@@ -104,7 +104,7 @@ function ifFixed(value: Value): Value {
   return value instanceof Table && !value.isReadOnly ? undefined : value;
 }
 
-function compileVariable(node: ast.Identifier, scope: Scope): CompiledExpression {
+function compileVariable(node: ast.Identifier, scope: LexicalScope): CompiledExpression {
   const fixed = scope.find(node.name)?.fixed;
   // Read the value lazily, because a recursive function refers to itself before it is fully
   // compiled.
@@ -122,12 +122,12 @@ function compileVariable(node: ast.Identifier, scope: Scope): CompiledExpression
   return (frame) => frame.slots[slot] as Value;
 }
 
-export function compileKey(
+export function compileTableKey(
   node: ast.MemberExpression | ast.IndexExpression,
-  scope: Scope,
+  scope: LexicalScope,
 ): CompiledExpression {
   if (node.type === "MemberExpression") return constantExpression(node.identifier.name);
-  return compileValue(node.index, scope);
+  return compileSingleValue(node.index, scope);
 }
 
 function indexing(
@@ -138,8 +138,8 @@ function indexing(
   return (frame) => getIndexedValue(base(frame), key(frame), site);
 }
 
-function compileUnary(node: ast.UnaryExpression, scope: Scope): CompiledExpression {
-  const operand = compileValue(node.argument, scope);
+function compileUnary(node: ast.UnaryExpression, scope: LexicalScope): CompiledExpression {
+  const operand = compileSingleValue(node.argument, scope);
   if (node.operator === "not") return (frame) => !isTruthy(operand(frame));
   const site = scope.site(node, node.argument);
   if (node.operator === "#") return (frame) => lengthOf(operand(frame), site);
@@ -157,21 +157,24 @@ export function isCall(node: ast.Expression): node is Call {
  * Returns whether an expression can yield several values: a call or `...` that is not in
  * parentheses. `parent` is the call that has the expression as an argument, if any.
  */
-export function isMultiValue(node: ast.Expression, scope: Scope, parent?: Call): boolean {
+export function isMultiValue(node: ast.Expression, scope: LexicalScope, parent?: Call): boolean {
   if (!isCall(node) && node.type !== "VarargLiteral") return false;
   const closer = scope.unit.closers.get(nodeEndOffset(node));
   return closer === undefined || (parent !== undefined && closer === nodeEndOffset(parent));
 }
 
-function compileMultiValue(node: ast.Expression, scope: Scope): CompiledExpression<CallResults> {
+function compileMultiValue(
+  node: ast.Expression,
+  scope: LexicalScope,
+): CompiledExpression<CallResults> {
   scope.enter(node);
   return scope.leave(isCall(node) ? compileCall(node, scope) : (frame) => frame.varargs);
 }
 
 /** Compiles an expression list. Each evaluation returns a new array. */
-export function compileList(
+export function compileExpressionList(
   nodes: readonly ast.Expression[],
-  scope: Scope,
+  scope: LexicalScope,
   parent?: Call,
 ): CompiledExpression<Value[]> {
   const last = nodes.at(-1);
@@ -184,8 +187,8 @@ export function compileList(
 }
 
 /** This is a separate function so that the compiled closures do not capture the syntax tree. */
-function compileEach(nodes: readonly ast.Expression[], scope: Scope): CompiledExpression[] {
-  return nodes.map((node) => compileValue(node, scope));
+function compileEach(nodes: readonly ast.Expression[], scope: LexicalScope): CompiledExpression[] {
+  return nodes.map((node) => compileSingleValue(node, scope));
 }
 
 export function fixedLengthExpressionList(
@@ -223,21 +226,21 @@ function argumentsOf(node: Call): readonly ast.Expression[] {
  */
 export function compileCall(
   node: Call,
-  scope: Scope,
+  scope: LexicalScope,
   isTail = false,
 ): CompiledExpression<CallResults> {
   const { base } = node;
   const site = scope.site(base, base);
-  const list = compileList(argumentsOf(node), scope, node);
+  const list = compileExpressionList(argumentsOf(node), scope, node);
   if (base.type === "MemberExpression" && base.indexer === ":") {
-    const receiver = compileValue(base.base, scope);
+    const receiver = compileSingleValue(base.base, scope);
     const name = interned(base.identifier.name);
     const lookup = scope.site(base, base.base);
     return (frame) => {
       const self = receiver(frame);
       const method = getIndexedValue(self, name, lookup);
       const args = [self, ...list(frame)];
-      if (!isTail || !(method instanceof Closure)) return call(method, args, site);
+      if (!isTail || !(method instanceof Closure)) return callLuaValue(method, args, site);
       frame.tailCallee = method;
       return args;
     };
@@ -246,7 +249,7 @@ export function compileCall(
   return (frame) => {
     const callee = target(frame);
     const args = list(frame);
-    if (!isTail || !(callee instanceof Closure)) return call(callee, args, site);
+    if (!isTail || !(callee instanceof Closure)) return callLuaValue(callee, args, site);
     frame.tailCallee = callee;
     return args;
   };
@@ -258,9 +261,12 @@ interface Field {
   readonly value: CompiledExpression<CallResults>;
 }
 
-function compileTable(node: ast.TableConstructorExpression, scope: Scope): CompiledExpression {
+function compileTable(
+  node: ast.TableConstructorExpression,
+  scope: LexicalScope,
+): CompiledExpression {
   if (node.fields.every(({ type }) => type === "TableValue")) {
-    const list = compileList(
+    const list = compileExpressionList(
       node.fields.map(({ value }) => value),
       scope,
     );
@@ -290,15 +296,15 @@ function compileTable(node: ast.TableConstructorExpression, scope: Scope): Compi
   };
 }
 
-function compileFields({ fields }: ast.TableConstructorExpression, scope: Scope): Field[] {
+function compileFields({ fields }: ast.TableConstructorExpression, scope: LexicalScope): Field[] {
   return fields.map((field) => {
     if (field.type === "TableValue") {
       const hasSeveral = field === fields.at(-1) && isMultiValue(field.value, scope);
-      const compile = hasSeveral ? compileMultiValue : compileValue;
+      const compile = hasSeveral ? compileMultiValue : compileSingleValue;
       return { key: undefined, value: compile(field.value, scope) };
     }
     const isNamed = field.type === "TableKeyString";
-    const key = isNamed ? constantExpression(field.key.name) : compileValue(field.key, scope);
-    return { key, value: compileValue(field.value, scope) };
+    const key = isNamed ? constantExpression(field.key.name) : compileSingleValue(field.key, scope);
+    return { key, value: compileSingleValue(field.value, scope) };
   });
 }

@@ -9,7 +9,7 @@
 import luaparse from "luaparse";
 import type { Chunk, Node } from "luaparse";
 import { chargeAllocation, isStackOverflow, chargeSteps } from "../runtime/meter.ts";
-import { errorAt } from "../runtime/state.ts";
+import { luaErrorAt } from "../runtime/state.ts";
 import type { LuaError } from "../runtime/state.ts";
 
 /** The steps and memory that are charged for parsing and compiling one token. */
@@ -20,7 +20,7 @@ export const SOURCE_BYTES_MAX = 4 * 1024 * 1024;
 const overlongBracket = `[${"=".repeat(128)}`;
 const END_OF_FILE = 1;
 const options = { luaVersion: "5.1", encodingMode: "none", comments: false } as const;
-export const tooDeepMessage = "chunk has too many syntax levels";
+export const nestingTooDeepMessage = "chunk has too many syntax levels";
 
 export interface ParsedChunk {
   readonly tree: Chunk;
@@ -29,7 +29,7 @@ export interface ParsedChunk {
 }
 
 export function syntaxError(chunk: string, line: number, message: string): LuaError {
-  return errorAt({ chunk, line, operands: [] }, message);
+  return luaErrorAt({ chunk, line, operands: [] }, message);
 }
 
 export function parse(source: string, chunk: string): ParsedChunk {
@@ -44,9 +44,9 @@ export function parse(source: string, chunk: string): ParsedChunk {
     const { text, closers } = scan(source);
     return { tree: luaparse.parse(text, { ...options, locations: true, ranges: true }), closers };
   } catch (error) {
-    if (isStackOverflow(error)) throw syntaxError(chunk, 1, tooDeepMessage);
+    if (isStackOverflow(error)) throw syntaxError(chunk, 1, nestingTooDeepMessage);
     if (!(error instanceof SyntaxError) || !("line" in error)) throw error;
-    throw syntaxError(chunk, Number(error.line), inLuaWords(error.message));
+    throw syntaxError(chunk, Number(error.line), toLuaErrorWording(error.message));
   }
 }
 
@@ -68,7 +68,7 @@ function scan(source: string): Pick<ParsedChunk, "closers"> & { readonly text: s
   return { text: bytes.toString("latin1"), closers };
 }
 
-function inLuaWords(message: string): string {
+function toLuaErrorWording(message: string): string {
   return message
     .slice(message.indexOf(" ") + 1)
     .replace(/^unexpected \w+ ('.*?') near .*/s, "unexpected symbol near $1")

@@ -4,8 +4,8 @@
 import type { Expression, FunctionDeclaration, Node } from "luaparse";
 import { chargeSteps } from "../runtime/meter.ts";
 import type { OperandOrigin, SourceLocation } from "../runtime/state.ts";
-import type { UpvalueCell, Frame, Table, Value } from "../runtime/values.ts";
-import { decodeStringLiteral, syntaxError, tooDeepMessage } from "./parse.ts";
+import type { UpvalueCell, CallFrame, Table, Value } from "../runtime/values.ts";
+import { decodeStringLiteral, syntaxError, nestingTooDeepMessage } from "./parse.ts";
 import type { ParsedChunk } from "./parse.ts";
 
 const LOCALS_MAX = 200;
@@ -15,7 +15,7 @@ const LOCALS_MAX = 200;
  */
 const NESTING_MAX = 1_000;
 
-export type CompiledExpression<T = Value> = (frame: Frame) => T;
+export type CompiledExpression<T = Value> = (frame: CallFrame) => T;
 
 /**
  * The variable usage that the compiler's first pass collects. A declaration node identifies each
@@ -39,7 +39,7 @@ export interface CompilationUnit extends ParsedChunk {
   readonly globals: Table;
   readonly usage: VariableUsage;
   /** Compiles a function expression. It is injected to avoid an import cycle with compile.ts. */
-  readonly compileFunction: (node: FunctionDeclaration, outer: Scope) => CompiledExpression;
+  readonly compileFunction: (node: FunctionDeclaration, outer: LexicalScope) => CompiledExpression;
 }
 
 export interface LocalVariable {
@@ -54,19 +54,19 @@ export interface LocalVariable {
   readonly fixed: UpvalueCell | undefined;
 }
 
-export class Scope {
+export class LexicalScope {
   readonly unit: CompilationUnit;
-  /** The outer variables that this function uses, with their indexes in `Frame.upvalues`. */
+  /** The outer variables that this function uses, with their indexes in `CallFrame.upvalues`. */
   readonly upvalues = new Map<string, number>();
   slots = 0;
   nesting = 0;
   /** The number of syntax nodes in the current block, excluding nested blocks. */
   steps = 0;
-  readonly #outer: Scope | undefined;
+  readonly #outer: LexicalScope | undefined;
   readonly #locals: LocalVariable[] = [];
   #level: number;
 
-  constructor(unit: CompilationUnit, outer?: Scope) {
+  constructor(unit: CompilationUnit, outer?: LexicalScope) {
     this.unit = unit;
     this.#outer = outer;
     this.#level = outer === undefined ? 0 : outer.#level;
@@ -120,7 +120,7 @@ export class Scope {
   enter(node: Node): void {
     this.steps++;
     this.nesting = Math.max(this.nesting, ++this.#level);
-    if (this.#level > NESTING_MAX) this.reject(node, tooDeepMessage);
+    if (this.#level > NESTING_MAX) this.reject(node, nestingTooDeepMessage);
   }
 
   leave<T>(compiled: T): T {

@@ -1,7 +1,7 @@
 /** Checks of the arguments of library functions, with Lua's error messages. `at` counts from 0. */
-import { toInteger, toNumber, toText } from "../runtime/numbers.ts";
-import { readOnlyMessage } from "../runtime/operators.ts";
-import { libraryError, LuaError, luaRunState } from "../runtime/state.ts";
+import { toInteger, coerceToLuaNumber, coerceToLuaString } from "../runtime/numbers.ts";
+import { readOnlyTableMessage } from "../runtime/operators.ts";
+import { libraryCallError, LuaError, luaRunState } from "../runtime/state.ts";
 import { isFunction, Table, typeName } from "../runtime/values.ts";
 import type { NativeFunction, Value } from "../runtime/values.ts";
 
@@ -9,13 +9,13 @@ export type Arguments = readonly Value[];
 export type LibraryFunctions = Readonly<Record<string, NativeFunction>>;
 
 /** The maximum number of arguments plus results of a library function, as in Lua. */
-export const CALL_VALUES_MAX = 8_000;
+export const ARGUMENTS_AND_RESULTS_MAX = 8_000;
 
 export function badArgumentError(at: number, reason: string): LuaError {
   const { kind, name = "?" } = luaRunState.site?.operands[0] ?? {};
   const position = kind === "method" ? at : at + 1;
-  if (position === 0) return libraryError(`calling '${name}' on bad self (${reason})`);
-  return libraryError(`bad argument #${position} to '${name}' (${reason})`);
+  if (position === 0) return libraryCallError(`calling '${name}' on bad self (${reason})`);
+  return libraryCallError(`bad argument #${position} to '${name}' (${reason})`);
 }
 
 export function throwWrongType(args: Arguments, at: number, expected: string): never {
@@ -29,7 +29,7 @@ export function requiredArgument(args: Arguments, at: number): Value {
 }
 
 export function numberArgument(args: Arguments, at: number): number {
-  return toNumber(args[at]) ?? throwWrongType(args, at, "number");
+  return coerceToLuaNumber(args[at]) ?? throwWrongType(args, at, "number");
 }
 
 export function integerArgument(args: Arguments, at: number, fallback?: number): number {
@@ -43,7 +43,7 @@ export function int32Argument(args: Arguments, at: number, fallback?: number): n
 
 export function stringArgument(args: Arguments, at: number, fallback?: string): string {
   if (args[at] === undefined && fallback !== undefined) return fallback;
-  return toText(args[at]) ?? throwWrongType(args, at, "string");
+  return coerceToLuaString(args[at]) ?? throwWrongType(args, at, "string");
 }
 
 export function tableArgument(args: Arguments, at: number): Table {
@@ -56,6 +56,6 @@ export function functionArgument(args: Arguments, at: number): Value {
 }
 
 export function requireWritableTable(table: Table): Table {
-  if (table.isReadOnly) throw new LuaError(readOnlyMessage);
+  if (table.isReadOnly) throw new LuaError(readOnlyTableMessage);
   return table;
 }

@@ -1,10 +1,15 @@
 /** Implements the Lua base functions that Redis provides. */
-import { callFromLibrary, metamethod, metatableOf, protectedCall } from "../runtime/calls.ts";
-import { chargeAllocation, meter, chargeSteps } from "../runtime/meter.ts";
-import { truncateAtNul, toNumber, toText, trimSpace } from "../runtime/numbers.ts";
+import { callFromLibrary, findMetamethod, metatableOf, protectedCall } from "../runtime/calls.ts";
+import { chargeAllocation, scriptUsage, chargeSteps } from "../runtime/meter.ts";
+import {
+  truncateAtNul,
+  coerceToLuaNumber,
+  coerceToLuaString,
+  trimSpace,
+} from "../runtime/numbers.ts";
 import { checkTableKey, rawEquals } from "../runtime/operators.ts";
 import {
-  libraryError,
+  libraryCallError,
   LuaError,
   lazyPerRun,
   luaRunState,
@@ -27,7 +32,7 @@ import {
   stringArgument,
   tableArgument,
   requiredArgument,
-  CALL_VALUES_MAX,
+  ARGUMENTS_AND_RESULTS_MAX,
   requireWritableTable,
 } from "./arguments.ts";
 import type { Arguments, LibraryFunctions } from "./arguments.ts";
@@ -42,11 +47,11 @@ const addresses = lazyPerRun(() => new Map<Value, number>());
 export const baseFunctions: LibraryFunctions = {
   assert: (args) => {
     if (isTruthy(requiredArgument(args, 0))) return args;
-    throw libraryError(truncateAtNul(stringArgument(args, 1, "assertion failed!")));
+    throw libraryCallError(truncateAtNul(stringArgument(args, 1, "assertion failed!")));
   },
   collectgarbage,
   error,
-  gcinfo: () => Math.floor(meter.allocatedBytes / 1024),
+  gcinfo: () => Math.floor(scriptUsage.allocatedBytes / 1024),
   getmetatable: (args) => {
     const metatable = metatableOf(requiredArgument(args, 0));
     const substitute = metatable?.get("__metatable");
@@ -80,7 +85,7 @@ export const baseFunctions: LibraryFunctions = {
  */
 function collectgarbage(args: Arguments): CallResults {
   const option = stringArgument(args, 0, "collect");
-  if (option === "count") return meter.allocatedBytes / 1024;
+  if (option === "count") return scriptUsage.allocatedBytes / 1024;
   if (option === "step") return true;
   if (["collect", "stop", "restart", "setpause", "setstepmul"].includes(option)) return 0;
   throw badArgumentError(0, `invalid option '${option}'`);
@@ -88,9 +93,9 @@ function collectgarbage(args: Arguments): CallResults {
 
 function error(args: Arguments): never {
   const level = int32Argument(args, 1, 1);
-  const message = toText(args[0]);
+  const message = coerceToLuaString(args[0]);
   if (message === undefined || level <= 0) throw new LuaError(args[0]);
-  const site = level === 1 ? luaRunState.site : luaRunState.callers[meter.depth - level + 1];
+  const site = level === 1 ? luaRunState.site : luaRunState.callers[scriptUsage.depth - level + 1];
   throw new LuaError(prefixWithSourceLocation(message, site));
 }
 
@@ -116,7 +121,7 @@ function pcall(args: Arguments): CallResults {
   if (!(outcome instanceof LuaError)) return succeeded(outcome);
   const { value } = outcome;
   const text = value instanceof Table ? value.get("err") : undefined;
-  return [false, toText(text) === undefined ? value : text];
+  return [false, coerceToLuaString(text) === undefined ? value : text];
 }
 
 function xpcall(args: Arguments): CallResults {
@@ -149,8 +154,8 @@ function setmetatable(args: Arguments): CallResults {
   if (args.length < 2 || (metatable !== undefined && !(metatable instanceof Table))) {
     throw badArgumentError(1, "nil or table expected");
   }
-  if (metamethod(table, "__metatable") !== undefined) {
-    throw libraryError("cannot change a protected metatable");
+  if (findMetamethod(table, "__metatable") !== undefined) {
+    throw libraryCallError("cannot change a protected metatable");
   }
   requireWritableTable(table).metatable = metatable;
   return table;
@@ -158,7 +163,7 @@ function setmetatable(args: Arguments): CallResults {
 
 function tonumber(args: Arguments): CallResults {
   const base = int32Argument(args, 1, 10);
-  if (base === 10) return toNumber(requiredArgument(args, 0));
+  if (base === 10) return coerceToLuaNumber(requiredArgument(args, 0));
   const given = stringArgument(args, 0);
   if (base < 2 || base > 36) throw badArgumentError(1, "base out of range");
   chargeSteps(10 * given.length);
@@ -174,11 +179,11 @@ function tonumber(args: Arguments): CallResults {
 
 export function tostring(args: Arguments): Value {
   const value = requiredArgument(args, 0);
-  const text = toText(value);
+  const text = coerceToLuaString(value);
   if (text !== undefined) return text;
   if (value === undefined || typeof value === "boolean") return String(value ?? "nil");
   if (value === null) return "userdata: (nil)";
-  const handler = metamethod(value, "__tostring");
+  const handler = findMetamethod(value, "__tostring");
   if (handler !== undefined) return firstResult(callFromLibrary(handler, [value]));
   chargeAllocation(ADDRESS_BYTES);
   const known = addresses();
@@ -192,7 +197,8 @@ function unpack(args: Arguments): CallResults {
   const first = int32Argument(args, 1, 1);
   const count = int32Argument(args, 2, table.length) - first + 1;
   if (count <= 0) return noValues;
-  if (count + args.length > CALL_VALUES_MAX) throw libraryError("too many results to unpack");
+  if (count + args.length > ARGUMENTS_AND_RESULTS_MAX)
+    throw libraryCallError("too many results to unpack");
   chargeAllocation(BYTES_PER_ARRAY_ELEMENT * count);
   const values: Value[] = [];
   for (let at = 0; at < count; at++) values.push(table.get(first + at));

@@ -1,7 +1,7 @@
 /** The cjson library. Unlike in Redis, its settings last only until the end of the run. */
 import { chargeAllocation } from "../runtime/meter.ts";
 import { lazyPerRun } from "../runtime/state.ts";
-import { tableOf } from "../runtime/values.ts";
+import { tableFromFields } from "../runtime/values.ts";
 import type { NativeFunction, Value } from "../runtime/values.ts";
 import { badArgumentError, int32Argument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
@@ -34,7 +34,7 @@ function defaults(): Settings {
   };
 }
 
-export function cjsonFields(settings = lazyPerRun(defaults)): Record<string, Value> {
+export function createCjsonModule(settings = lazyPerRun(defaults)): Record<string, Value> {
   const configuring =
     (...options: readonly Option[]): NativeFunction =>
     (args) => {
@@ -59,7 +59,7 @@ export function cjsonFields(settings = lazyPerRun(defaults)): Record<string, Val
     new: () => {
       chargeAllocation(MODULE_BYTES);
       const own = defaults();
-      return tableOf(cjsonFields(() => own));
+      return tableFromFields(createCjsonModule(() => own));
     },
     null: null,
     _NAME: "cjson",

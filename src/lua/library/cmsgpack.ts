@@ -1,10 +1,15 @@
 /** The cmsgpack library: MessagePack without the types bin and ext, as in Redis. */
 import { chargeSteps } from "../runtime/meter.ts";
 import { checkTableKey } from "../runtime/operators.ts";
-import { libraryError } from "../runtime/state.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import { Table } from "../runtime/values.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
-import { badArgumentError, int32Argument, stringArgument, CALL_VALUES_MAX } from "./arguments.ts";
+import {
+  badArgumentError,
+  int32Argument,
+  stringArgument,
+  ARGUMENTS_AND_RESULTS_MAX,
+} from "./arguments.ts";
 import type { LibraryFunctions } from "./arguments.ts";
 import { substring, TextBuilder } from "./text-builder.ts";
 
@@ -81,24 +86,26 @@ function packNumber(value: number): string {
 /** With a limit or an offset, the first result is the next offset, or -1 at the end. */
 function unpack(data: string, limit: number, offset: number): CallResults {
   if (offset < 0 || limit < 0) {
-    throw libraryError(`Invalid request to unpack with offset of ${offset} and limit of ${limit}.`);
+    throw libraryCallError(
+      `Invalid request to unpack with offset of ${offset} and limit of ${limit}.`,
+    );
   }
   if (offset > data.length) {
-    throw libraryError(`Start offset ${offset} greater than input length ${data.length}.`);
+    throw libraryCallError(`Start offset ${offset} greater than input length ${data.length}.`);
   }
   const isAll = limit === 0 && offset === 0;
-  const reader = new Reader(data, offset);
+  const reader = new MessagePackReader(data, offset);
   const values: Value[] = [];
   const count = isAll ? Infinity : limit;
   while (reader.at < data.length && values.length < count) {
-    if (values.push(reader.value()) < CALL_VALUES_MAX) continue;
+    if (values.push(reader.value()) < ARGUMENTS_AND_RESULTS_MAX) continue;
     const advice = "use unpack_one or unpack_limit instead.";
-    throw libraryError(`stack overflow (too many return values at once; ${advice})`);
+    throw libraryCallError(`stack overflow (too many return values at once; ${advice})`);
   }
   return isAll ? values : [reader.at === data.length ? -1 : reader.at, ...values];
 }
 
-class Reader {
+class MessagePackReader {
   at: number;
   readonly #data: string;
 
@@ -122,7 +129,7 @@ class Reader {
     if (tag === 0xc2 || tag === 0xc3) return tag === 0xc3;
     if (tag === 0xca) return this.#bytes(4).readFloatBE();
     if (tag === 0xcb) return this.#bytes(8).readDoubleBE();
-    if (tag < 0xcc || tag > 0xd3) throw libraryError("Bad data format in input.");
+    if (tag < 0xcc || tag > 0xd3) throw libraryCallError("Bad data format in input.");
     const size = 1 << (tag & 3);
     // Redis reads both kinds of 64-bit integers as signed.
     if (size === 8) return Number(this.#bytes(8).readBigInt64BE());
@@ -131,7 +138,7 @@ class Reader {
 
   /** Returns where the skipped bytes start. */
   #skip(size: number): number {
-    if (this.at + size > this.#data.length) throw libraryError("Missing bytes in input.");
+    if (this.at + size > this.#data.length) throw libraryCallError("Missing bytes in input.");
     return (this.at += size) - size;
   }
 

@@ -1,16 +1,16 @@
 /** string.format(), with the results of C's printf(). */
-import { chargeSteps, chargeByteScan } from "../runtime/meter.ts";
+import { chargeSteps, chargeStepsForBytes } from "../runtime/meter.ts";
 import {
   truncateAtNul,
   formatExponential,
   formatFixed,
-  formatGeneral,
-  hasMinus,
+  formatSignificantDigits,
+  printsMinusSign,
   toInteger,
-  toUnsigned,
+  toUint64,
   withoutTrailingZeros,
 } from "../runtime/numbers.ts";
-import { libraryError } from "../runtime/state.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import { badArgumentError, numberArgument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
 import { TextBuilder } from "./text-builder.ts";
@@ -35,7 +35,7 @@ interface Directive {
   readonly end: number;
 }
 
-export function format(args: Arguments): string {
+export function luaStringFormat(args: Arguments): string {
   const template = stringArgument(args, 0);
   const result = new TextBuilder();
   let from = 0;
@@ -63,8 +63,8 @@ function readDirective(template: string, at: number): Directive {
   chargeSteps(DIRECTIVE_STEPS);
   directiveSyntax.lastIndex = at;
   const [, flags = "", width, places, type = ""] = directiveSyntax.exec(template) ?? [];
-  if (flags.length > 5) throw libraryError("invalid format (repeated flags)");
-  if (/\d/.test(type)) throw libraryError("invalid format (width or precision too long)");
+  if (flags.length > 5) throw libraryCallError("invalid format (repeated flags)");
+  if (/\d/.test(type)) throw libraryCallError("invalid format (width or precision too long)");
   const precision = places === undefined ? undefined : Number(places);
   return { flags, width: Number(width), precision, type, end: directiveSyntax.lastIndex };
 }
@@ -73,14 +73,14 @@ function convert(directive: Directive, args: Arguments, at: number): string {
   const { type, precision } = directive;
   if (type === "s") {
     const text = stringArgument(args, at);
-    chargeByteScan(text.length);
+    chargeStepsForBytes(text.length);
     const isWhole = precision === undefined && text.length >= LONG_STRING_BYTES;
     return isWhole ? text : truncateAtNul(text.slice(0, precision));
   }
   if (/[diouxX]/.test(type)) return formatInteger(numberArgument(args, at), directive);
   if (/[eEfgG]/.test(type)) return formatFloat(numberArgument(args, at), directive);
   if (type === "q") return quote(stringArgument(args, at));
-  if (type !== "c") throw libraryError(`invalid option '%${truncateAtNul(type)}' to 'format'`);
+  if (type !== "c") throw libraryCallError(`invalid option '%${truncateAtNul(type)}' to 'format'`);
   const code = numberArgument(args, at);
   return String.fromCharCode(Math.abs(code) < 2 ** 31 ? code & 0xff : 0);
 }
@@ -105,7 +105,7 @@ function formatInteger(value: number, directive: Directive): string {
   const { type, flags, precision } = directive;
   const isSigned = type === "d" || type === "i";
   const isHex = type === "x" || type === "X";
-  const size = isSigned ? BigInt(Math.abs(toInteger(value))) : toUnsigned(value);
+  const size = isSigned ? BigInt(Math.abs(toInteger(value))) : toUint64(value);
   const radix = isHex ? 16 : type === "o" ? 8 : 10;
   const digits = (size === 0n ? "" : size.toString(radix)).padStart(precision ?? 1, "0");
   let prefix = isSigned ? signOf(toInteger(value) < 0, directive) : "";
@@ -116,7 +116,7 @@ function formatInteger(value: number, directive: Directive): string {
 }
 
 function formatFloat(value: number, directive: Directive): string {
-  const sign = signOf(hasMinus(value), directive);
+  const sign = signOf(printsMinusSign(value), directive);
   const text = Number.isFinite(value)
     ? withZeros(sign, floatDigits(Math.abs(value), directive), directive)
     : sign + (Number.isNaN(value) ? "nan" : "inf");
@@ -126,7 +126,9 @@ function formatFloat(value: number, directive: Directive): string {
 function floatDigits(size: number, { type, flags, precision = 6 }: Directive): string {
   const isGeneral = type === "g" || type === "G";
   const form = type === "f" ? formatFixed : formatExponential;
-  const digits = isGeneral ? formatGeneral(size, Math.max(precision, 1)) : form(size, precision);
+  const digits = isGeneral
+    ? formatSignificantDigits(size, Math.max(precision, 1))
+    : form(size, precision);
   if (flags.includes("#")) return digits.includes(".") ? digits : digits.replace(/e|$/, ".$&");
   return isGeneral ? withoutTrailingZeros(digits) : digits;
 }

@@ -1,15 +1,15 @@
 /** The global variables: everything that a script can reach. All of it is read-only. */
-import { compile } from "../compiler/compile.ts";
+import { compileLuaChunk } from "../compiler/compile.ts";
 import { callFromLibrary, protectedCall } from "../runtime/calls.ts";
-import { truncateAtNul, toText } from "../runtime/numbers.ts";
-import { libraryError, LuaError, luaRunState } from "../runtime/state.ts";
+import { truncateAtNul, coerceToLuaString } from "../runtime/numbers.ts";
+import { libraryCallError, LuaError, luaRunState } from "../runtime/state.ts";
 import { firstResult, readOnlyTable } from "../runtime/values.ts";
 import type { CallResults, Table, Value } from "../runtime/values.ts";
 import { functionArgument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
 import { baseFunctions } from "./base.ts";
 import { bitFunctions } from "./bit.ts";
-import { cjsonFields } from "./cjson.ts";
+import { createCjsonModule } from "./cjson.ts";
 import { cmsgpackFunctions } from "./cmsgpack.ts";
 import { mathFunctions } from "./math.ts";
 import { stringFunctions } from "./string.ts";
@@ -27,18 +27,18 @@ const libraries = {
   math: readOnlyTable({ ...mathFunctions, pi: Math.PI, huge: Infinity }),
   bit: readOnlyTable(bitFunctions),
   struct: readOnlyTable(structFunctions),
-  cjson: readOnlyTable(cjsonFields()),
+  cjson: readOnlyTable(createCjsonModule()),
   cmsgpack: readOnlyTable(cmsgpackFunctions),
 };
 
 /** Creates the globals table from the standard libraries and the host's variables. */
-export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
+export function createGlobals(hostGlobals: Readonly<Record<string, Value>>): Table {
   luaRunState.stringMetatable ??= readOnlyTable({ __index: libraries.string });
   const load = (read: () => string, name: string): CallResults => {
-    const outcome = protectedCall(() => compile(read(), chunkName(name), globals));
+    const outcome = protectedCall(() => compileLuaChunk(read(), chunkName(name), globals));
     return outcome instanceof LuaError ? [undefined, outcome.value] : outcome;
   };
-  const globals: Table = strictTable({
+  const globals: Table = createStrictVariableTable({
     ...baseFunctions,
     ...libraries,
     loadstring: (args) => {
@@ -50,13 +50,13 @@ export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
       return load(() => readPieces(reader), stringArgument(args, 1, "=(load)"));
     },
     _VERSION: "Lua 5.1",
-    ...ofHost,
+    ...hostGlobals,
   });
   return globals.set("_G", globals);
 }
 
 /** Returns a read-only table of variables, in which reading an unknown name is an error. */
-export function strictTable(fields: Readonly<Record<string, Value>>): Table {
+export function createStrictVariableTable(fields: Readonly<Record<string, Value>>): Table {
   const table = readOnlyTable(fields);
   table.metatable = readOnlyTable({ __index: unknownGlobal });
   return table;
@@ -64,7 +64,7 @@ export function strictTable(fields: Readonly<Record<string, Value>>): Table {
 
 function unknownGlobal(args: Arguments): never {
   const name = truncateAtNul(stringArgument(args, 1));
-  throw libraryError(`Script attempted to access nonexistent global variable '${name}'`);
+  throw libraryCallError(`Script attempted to access nonexistent global variable '${name}'`);
 }
 
 function chunkName(name: string): string {
@@ -76,8 +76,8 @@ function chunkName(name: string): string {
 function readPieces(reader: Value): string {
   const source = new TextBuilder();
   for (;;) {
-    const piece = toText(firstResult(callFromLibrary(reader, [])) ?? "");
-    if (piece === undefined) throw libraryError("reader function must return a string");
+    const piece = coerceToLuaString(firstResult(callFromLibrary(reader, [])) ?? "");
+    if (piece === undefined) throw libraryCallError("reader function must return a string");
     if (piece === "") return source.finish();
     source.add(piece);
   }

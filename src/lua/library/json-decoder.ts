@@ -1,7 +1,7 @@
 /** Implements cjson.decode(). Like cjson, it accepts hexadecimal numbers and raw line breaks. */
 import { chargeSteps } from "../runtime/meter.ts";
-import { truncateAtNul, readNumber } from "../runtime/numbers.ts";
-import { libraryError } from "../runtime/state.ts";
+import { truncateAtNul, parseLeadingNumber } from "../runtime/numbers.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import { Table } from "../runtime/values.ts";
 import type { Value } from "../runtime/values.ts";
 import { substring, TextBuilder } from "./text-builder.ts";
@@ -37,7 +37,7 @@ export class JsonDecoder {
 
   constructor(text: string, settings: DecoderSettings) {
     if (text.length >= 2 && (text[0] === "\0" || text[1] === "\0")) {
-      throw libraryError("JSON parser does not support UTF-16 or UTF-32");
+      throw libraryCallError("JSON parser does not support UTF-16 or UTF-32");
     }
     chargeSteps(text.length >> 1);
     this.#text = truncateAtNul(text);
@@ -53,7 +53,7 @@ export class JsonDecoder {
   #expect(token: string, wanted: string, description: string): void {
     if (token === wanted) return;
     const position = this.#start + 1;
-    throw libraryError(`Expected ${description} but found ${token} at character ${position}`);
+    throw libraryCallError(`Expected ${description} but found ${token} at character ${position}`);
   }
 
   #value(first: string, depth: number): Value {
@@ -62,7 +62,7 @@ export class JsonDecoder {
     if (!isArray) this.#expect(first, "T_OBJ_BEGIN", "value");
     if (depth > this.#settings.decodeDepth) {
       const fault = `Found too many nested data structures (${depth})`;
-      throw libraryError(`${fault} at character ${this.#at}`);
+      throw libraryCallError(`${fault} at character ${this.#at}`);
     }
     const table = new Table();
     const closer = isArray ? "T_ARR_END" : "T_OBJ_END";
@@ -104,7 +104,7 @@ export class JsonDecoder {
     chargeSteps(3 * TOKEN_STEPS);
     const isLenient = this.#settings.decodesInvalidNumbers === true;
     if (!/^[-\d]/.test(rest) && !(isLenient && notJsonNumber.test(rest))) return "invalid token";
-    const found = isLenient || !notJsonNumber.test(rest) ? readNumber(rest) : undefined;
+    const found = isLenient || !notJsonNumber.test(rest) ? parseLeadingNumber(rest) : undefined;
     if (found === undefined) return "invalid number";
     this.#scalar = found[0];
     this.#at = this.#start + found[1];

@@ -1,7 +1,7 @@
 /** cjson.encode(). Bytes above 127 are copied, whether or not they are UTF-8. */
 import { chargeSteps } from "../runtime/meter.ts";
 import { formatNumber } from "../runtime/numbers.ts";
-import { libraryError } from "../runtime/state.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import type { LuaError } from "../runtime/state.ts";
 import { Table, typeName } from "../runtime/values.ts";
 import type { Value } from "../runtime/values.ts";
@@ -73,7 +73,7 @@ export class JsonEncoder {
 
   #table(table: Table, depth: number): void {
     if (depth > this.#settings.encodeDepth) {
-      throw libraryError(`Cannot serialise, excessive nesting (${depth})`);
+      throw libraryCallError(`Cannot serialise, excessive nesting (${depth})`);
     }
     const keys = table.keys();
     const length = this.#arrayLength(table, keys);
@@ -114,5 +114,5 @@ export class JsonEncoder {
 }
 
 function cannotEncode(value: Value, reason: string): LuaError {
-  return libraryError(`Cannot serialise ${typeName(value)}: ${reason}`);
+  return libraryCallError(`Cannot serialise ${typeName(value)}: ${reason}`);
 }

@@ -1,7 +1,7 @@
 /** Lua's math library. Random numbers come from POSIX's lrand48(), as in Redis. */
 import { chargeSteps } from "../runtime/meter.ts";
-import { power } from "../runtime/operators.ts";
-import { libraryError, lazyPerRun, luaRunState } from "../runtime/state.ts";
+import { powLikeC } from "../runtime/operators.ts";
+import { libraryCallError, lazyPerRun, luaRunState } from "../runtime/state.ts";
 import { noValues } from "../runtime/values.ts";
 import type { NativeFunction, CallResults } from "../runtime/values.ts";
 import { badArgumentError, int32Argument, numberArgument } from "./arguments.ts";
@@ -30,7 +30,7 @@ export const mathFunctions: LibraryFunctions = {
   min: extreme((x, best) => x < best),
   mod: binary((x, y) => x % y),
   modf: unary((x) => [Math.trunc(x), Math.abs(x) === Infinity ? 1 / x : x % 1]),
-  pow: binary(power),
+  pow: binary(powLikeC),
   rad: unary((x) => x * RADIANS_PER_DEGREE),
   random,
   randomseed: (args) => {
@@ -86,7 +86,7 @@ function random(args: Arguments): CallResults {
   own.bits = BigInt.asUintN(48, own.bits * 0x5deece66dn + 0xbn);
   const fraction = (Number(own.bits >> 17n) % RANDOM_MAX) / RANDOM_MAX;
   if (args.length === 0) return fraction;
-  if (args.length > 2) throw libraryError("wrong number of arguments");
+  if (args.length > 2) throw libraryCallError("wrong number of arguments");
   const low = args.length === 1 ? 1 : int32Argument(args, 0);
   const high = int32Argument(args, args.length - 1);
   if (low > high) throw badArgumentError(args.length - 1, "interval is empty");

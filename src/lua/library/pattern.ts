@@ -2,9 +2,9 @@
  * A backtracking matcher for Lua patterns. All of its work is charged against the script's step
  * limit.
  */
-import { chargeSteps, chargeByteScan } from "../runtime/meter.ts";
+import { chargeSteps, chargeStepsForBytes } from "../runtime/meter.ts";
 import { truncateAtNul, isSpace } from "../runtime/numbers.ts";
-import { libraryError } from "../runtime/state.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import type { Value } from "../runtime/values.ts";
 import { substring } from "./text-builder.ts";
 
@@ -59,7 +59,7 @@ export class PatternMatcher {
   #captures: Capture[] = [];
 
   constructor(text: string, pattern: string, mayAnchor = true) {
-    chargeByteScan(pattern.length);
+    chargeStepsForBytes(pattern.length);
     this.#text = text;
     this.#pattern = truncateAtNul(pattern);
     this.isAnchored = mayAnchor && pattern.startsWith("^");
@@ -93,10 +93,10 @@ export class PatternMatcher {
     const capture = this.#captures[index];
     if (capture === undefined) {
       if (index === 0) return this.matched;
-      throw libraryError("invalid capture index");
+      throw libraryCallError("invalid capture index");
     }
     const { start, end } = capture;
-    if (end === "open") throw libraryError("unfinished capture");
+    if (end === "open") throw libraryCallError("unfinished capture");
     return end === "position" ? start + 1 : substring(this.#text, start, end);
   }
 
@@ -163,7 +163,7 @@ export class PatternMatcher {
   }
 
   #open(at: number, item: number): number {
-    if (this.#captures.length === CAPTURES_MAX) throw libraryError("too many captures");
+    if (this.#captures.length === CAPTURES_MAX) throw libraryCallError("too many captures");
     const isPosition = this.#pattern[item] === ")";
     this.#captures.push({ start: at, end: isPosition ? "position" : "open" });
     const found = this.#match(at, isPosition ? item + 1 : item);
@@ -173,7 +173,7 @@ export class PatternMatcher {
 
   #close(at: number, item: number): number {
     const capture = this.#captures.findLast(({ end }) => end === "open");
-    if (capture === undefined) throw libraryError("invalid pattern capture");
+    if (capture === undefined) throw libraryCallError("invalid pattern capture");
     capture.end = at;
     const found = this.#match(at, item);
     if (found === NO_MATCH) capture.end = "open";
@@ -184,7 +184,7 @@ export class PatternMatcher {
     const text = this.#text;
     const opener = this.#pattern[item];
     const closer = this.#pattern[item + 1];
-    if (closer === undefined) throw libraryError("unbalanced pattern");
+    if (closer === undefined) throw libraryCallError("unbalanced pattern");
     if (text[from] !== opener) return NO_MATCH;
     for (let at = from + 1, level = 1; at < text.length; at++) {
       chargeSteps(1);
@@ -196,7 +196,7 @@ export class PatternMatcher {
   }
 
   #frontier(at: number, item: number): number {
-    if (this.#pattern[item] !== "[") throw libraryError("missing '[' after '%f' in pattern");
+    if (this.#pattern[item] !== "[") throw libraryCallError("missing '[' after '%f' in pattern");
     const end = this.#endOfClass(item);
     const has = (offset: number) => this.#isInSet(this.#text.charCodeAt(offset) || 0, item, end);
     return !has(at - 1) && has(at) ? at : NO_MATCH;
@@ -204,7 +204,7 @@ export class PatternMatcher {
 
   #backReference(at: number, index: number): number {
     const { start = 0, end = "open" } = this.#captures[index] ?? {};
-    if (end === "open") throw libraryError("invalid capture index");
+    if (end === "open") throw libraryCallError("invalid capture index");
     if (end === "position") return NO_MATCH;
     chargeSteps(end - start);
     return this.#text.startsWith(this.#text.slice(start, end), at) ? at + end - start : NO_MATCH;
@@ -213,7 +213,7 @@ export class PatternMatcher {
   #endOfClass(item: number): number {
     const pattern = this.#pattern;
     if (pattern[item] === "%") {
-      if (item + 1 === pattern.length) throw libraryError("malformed pattern (ends with '%')");
+      if (item + 1 === pattern.length) throw libraryCallError("malformed pattern (ends with '%')");
       return item + 2;
     }
     if (pattern[item] !== "[") return item + 1;
@@ -224,7 +224,7 @@ export class PatternMatcher {
       end += pattern[end] === "%" ? 2 : 1;
       if (pattern[end] === "]") return end + 1;
     }
-    throw libraryError("malformed pattern (missing ']')");
+    throw libraryCallError("malformed pattern (missing ']')");
   }
 
   #accepts(at: number, item: number, end: number): boolean {

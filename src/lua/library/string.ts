@@ -1,9 +1,9 @@
 /** Lua's string library, in the C locale. */
 import { callFromLibrary } from "../runtime/calls.ts";
-import { chargeAllocation, chargeSteps, chargeByteScan } from "../runtime/meter.ts";
-import { truncateAtNul, toText } from "../runtime/numbers.ts";
+import { chargeAllocation, chargeSteps, chargeStepsForBytes } from "../runtime/meter.ts";
+import { truncateAtNul, coerceToLuaString } from "../runtime/numbers.ts";
 import { getIndexedValue, STRING_OVERHEAD_BYTES } from "../runtime/operators.ts";
-import { libraryError } from "../runtime/state.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import { firstResult, isFunction, isTruthy, noValues, Table, typeName } from "../runtime/values.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
 import {
@@ -12,10 +12,10 @@ import {
   int32Argument,
   integerArgument,
   stringArgument,
-  CALL_VALUES_MAX,
+  ARGUMENTS_AND_RESULTS_MAX,
 } from "./arguments.ts";
 import type { Arguments, LibraryFunctions } from "./arguments.ts";
-import { format } from "./format.ts";
+import { luaStringFormat } from "./format.ts";
 import { isLower, isUpper, PatternMatcher } from "./pattern.ts";
 import { luaStringToBuffer, substring, TextBuilder } from "./text-builder.ts";
 
@@ -30,10 +30,10 @@ export const stringFunctions: LibraryFunctions = {
   char,
   dump: (args) => {
     functionArgument(args, 0);
-    throw libraryError("unable to dump given function");
+    throw libraryCallError("unable to dump given function");
   },
   find,
-  format,
+  format: luaStringFormat,
   gfind: gmatch,
   gmatch,
   gsub,
@@ -77,8 +77,8 @@ function byte(args: Arguments): CallResults {
   const first = absolute(integerArgument(args, 1, 1), text);
   const end = Math.min(absolute(integerArgument(args, 2, first), text), text.length);
   const start = Math.max(first, 1) - 1;
-  if (end - start + args.length > CALL_VALUES_MAX) {
-    throw libraryError("stack overflow (string slice too long)");
+  if (end - start + args.length > ARGUMENTS_AND_RESULTS_MAX) {
+    throw libraryCallError("stack overflow (string slice too long)");
   }
   const bytes: Value[] = [];
   for (let at = start; at < end; at++) bytes.push(text.charCodeAt(at));
@@ -122,7 +122,7 @@ function findPlain(text: string, needle: string, from: number): CallResults {
   const head = needle.slice(0, NEEDLE_BYTES_MAX);
   for (let at = from; ;) {
     const found = text.indexOf(head, at);
-    chargeByteScan((found < 0 ? text.length : found) - at);
+    chargeStepsForBytes((found < 0 ? text.length : found) - at);
     if (found < 0) return undefined;
     chargeSteps(needle.length);
     if (text.startsWith(needle, found)) return [found + 1, found + needle.length];
@@ -148,7 +148,7 @@ function gsub(args: Arguments): CallResults {
     int32Argument(args, 3, text.length + 1),
     matcher.isAnchored ? 1 : Infinity,
   );
-  const template = toText(args[2]);
+  const template = coerceToLuaString(args[2]);
   if (template === undefined && !isFunction(args[2]) && !(args[2] instanceof Table)) {
     throw badArgumentError(2, "string/function/table expected");
   }
@@ -170,8 +170,9 @@ function replacementFrom(source: Value, matcher: PatternMatcher): string {
   const value = isFunction(source)
     ? firstResult(callFromLibrary(source, matcher.capturesOrMatch()))
     : getIndexedValue(source, matcher.capture(0));
-  const text = isTruthy(value) ? toText(value) : matcher.matched;
-  if (text === undefined) throw libraryError(`invalid replacement value (a ${typeName(value)})`);
+  const text = isTruthy(value) ? coerceToLuaString(value) : matcher.matched;
+  if (text === undefined)
+    throw libraryCallError(`invalid replacement value (a ${typeName(value)})`);
   return text;
 }
 

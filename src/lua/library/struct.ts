@@ -1,14 +1,14 @@
 /** The struct library: binary records, with the sizes of a 64-bit little-endian machine. */
-import { chargeSteps, chargeByteScan } from "../runtime/meter.ts";
-import { truncateAtNul, toNumber, toUnsigned } from "../runtime/numbers.ts";
-import { libraryError } from "../runtime/state.ts";
+import { chargeSteps, chargeStepsForBytes } from "../runtime/meter.ts";
+import { truncateAtNul, coerceToLuaNumber, toUint64 } from "../runtime/numbers.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
 import {
   badArgumentError,
   integerArgument,
   numberArgument,
   stringArgument,
-  CALL_VALUES_MAX,
+  ARGUMENTS_AND_RESULTS_MAX,
 } from "./arguments.ts";
 import type { Arguments, LibraryFunctions } from "./arguments.ts";
 import { luaStringToBuffer, substring, TextBuilder } from "./text-builder.ts";
@@ -40,14 +40,14 @@ function* fieldsOf(layout: string, { skipsUnknownLetters = false } = {}): Iterab
     const size = option.length > 1 ? Number(option.slice(1)) : sizes.get(type);
     if (size === undefined && skipsUnknownLetters && /[a-z\d]/i.test(type)) continue;
     if (size === undefined) throw badArgumentError(0, `invalid format option '${type}'`);
-    if (size >= 2 ** 31) throw libraryError("integral size overflow");
+    if (size >= 2 ** 31) throw libraryCallError("integral size overflow");
     if (type === "<" || type === ">") isLittleEndian = type === "<";
     else if (type === "!") {
       const isPowerOfTwo = size > 0 && (size & (size - 1)) === 0;
-      if (!isPowerOfTwo) throw libraryError(`alignment ${size} is not a power of 2`);
+      if (!isPowerOfTwo) throw libraryCallError(`alignment ${size} is not a power of 2`);
       alignmentMax = size;
     } else if (type !== "c" && size > INTEGER_BYTES_MAX) {
-      throw libraryError(`integral size ${size} is larger than limit of ${INTEGER_BYTES_MAX}`);
+      throw libraryCallError(`integral size ${size} is larger than limit of ${INTEGER_BYTES_MAX}`);
     } else if (type !== " ") {
       const alignment = type === "c" || size === 0 ? 1 : Math.min(size, alignmentMax);
       yield { type, size, alignment, isLittleEndian };
@@ -99,7 +99,7 @@ function packNumber(value: number, field: Field): string {
   const bytes = Buffer.alloc(INTEGER_BYTES_MAX);
   if (field.type === "f") bytes.writeFloatLE(value);
   else if (field.type === "d") bytes.writeDoubleLE(value);
-  else bytes.writeBigUInt64LE(toUnsigned(value));
+  else bytes.writeBigUInt64LE(toUint64(value));
   return inByteOrder(bytes.toString("latin1", 0, field.size), field);
 }
 
@@ -125,17 +125,18 @@ function unpack(args: Arguments): CallResults {
   if (layout !== "") take(0);
   const values: Value[] = [];
   for (const field of fieldsOf(layout)) {
-    if (values.length >= CALL_VALUES_MAX) throw libraryError("stack overflow (too many results)");
+    if (values.length >= ARGUMENTS_AND_RESULTS_MAX)
+      throw libraryCallError("stack overflow (too many results)");
     at += paddingAt(at, field);
     const bytes = take(field.size);
     if (field.type === "s") {
       const end = data.indexOf("\0", at);
-      chargeByteScan((end < 0 ? data.length : end) - at);
-      if (end < 0) throw libraryError("unfinished string in data");
+      chargeStepsForBytes((end < 0 ? data.length : end) - at);
+      if (end < 0) throw libraryCallError("unfinished string in data");
       values.push(take(end + 1 - at).slice(0, -1));
     } else if (field.type === "c" && field.size === 0) {
-      const size = toNumber(values.pop());
-      if (size === undefined) throw libraryError("format 'c0' needs a previous size");
+      const size = coerceToLuaNumber(values.pop());
+      if (size === undefined) throw libraryCallError("format 'c0' needs a previous size");
       values.push(take(Math.trunc(size)));
     } else if (field.type === "c") values.push(bytes);
     else if (field.type !== "x") values.push(unpackNumber(bytes, field));

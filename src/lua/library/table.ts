@@ -1,9 +1,9 @@
 /** Lua's table library. It ignores metatables, as in Lua 5.1. */
 import { callFromLibrary } from "../runtime/calls.ts";
 import { chargeAllocation, chargeSteps } from "../runtime/meter.ts";
-import { toText } from "../runtime/numbers.ts";
+import { coerceToLuaString } from "../runtime/numbers.ts";
 import { isLess } from "../runtime/operators.ts";
-import { libraryError } from "../runtime/state.ts";
+import { libraryCallError } from "../runtime/state.ts";
 import {
   firstResult,
   isTruthy,
@@ -37,7 +37,7 @@ export const tableFunctions: LibraryFunctions = {
   remove,
   setn: (args) => {
     tableArgument(args, 0);
-    throw libraryError("'setn' is obsolete");
+    throw libraryCallError("'setn' is obsolete");
   },
   sort,
 };
@@ -49,10 +49,10 @@ function concat(args: Arguments): CallResults {
   const last = int32Argument(args, 3, table.length);
   const result = new TextBuilder();
   for (let at = first; at <= last; at++) {
-    const text = toText(table.get(at));
+    const text = coerceToLuaString(table.get(at));
     if (text === undefined) {
       const type = typeName(table.get(at));
-      throw libraryError(`invalid value (${type}) at index ${at} in table for 'concat'`);
+      throw libraryCallError(`invalid value (${type}) at index ${at} in table for 'concat'`);
     }
     result.add(text);
     if (at < last && separator !== "") result.add(separator);
@@ -77,7 +77,7 @@ function visit(args: Arguments, keys: Iterable<Value>): CallResults {
 function insert(args: Arguments): CallResults {
   const table = requireWritableTable(tableArgument(args, 0));
   if (args.length !== 2 && args.length !== 3) {
-    throw libraryError("wrong number of arguments to 'insert'");
+    throw libraryCallError("wrong number of arguments to 'insert'");
   }
   const end = table.length + 1;
   const position = args.length === 2 ? end : int32Argument(args, 1);

@@ -1,9 +1,9 @@
 /** Calls of functions. Tail calls of closures run in a loop and take no stack. */
-import { LimitExceeded, meter, chargeSteps } from "./meter.ts";
-import { errorAt, LuaError, luaRunState } from "./state.ts";
+import { ScriptLimitExceeded, scriptUsage, chargeSteps } from "./meter.ts";
+import { luaErrorAt, LuaError, luaRunState } from "./state.ts";
 import type { SourceLocation } from "./state.ts";
 import { Closure, isFunction, noValues, Table, typeName } from "./values.ts";
-import type { Frame, CallResults, Value } from "./values.ts";
+import type { CallFrame, CallResults, Value } from "./values.ts";
 
 const CALL_STEPS = 4;
 /**
@@ -17,7 +17,7 @@ export function metatableOf(value: Value): Table | undefined {
   return typeof value === "string" ? luaRunState.stringMetatable : undefined;
 }
 
-export function metamethod(value: Value, name: string): Value {
+export function findMetamethod(value: Value, name: string): Value {
   return metatableOf(value)?.get(name);
 }
 
@@ -33,15 +33,15 @@ export function describeOperand(
 }
 
 /** Calls a function, or a value with a __call metamethod. The callee may modify `args`. */
-export function call(callee: Value, args: Value[], site?: SourceLocation): CallResults {
+export function callLuaValue(callee: Value, args: Value[], site?: SourceLocation): CallResults {
   if (typeof callee === "function") {
     luaRunState.site = site;
     return callee(args);
   }
   if (callee instanceof Closure) return callClosure(callee, args, site);
-  const handler = metamethod(callee, "__call");
-  if (isFunction(handler)) return call(handler, [callee, ...args], site);
-  throw errorAt(site, `attempt to call ${describeOperand(callee, site)}`);
+  const handler = findMetamethod(callee, "__call");
+  if (isFunction(handler)) return callLuaValue(handler, [callee, ...args], site);
+  throw luaErrorAt(site, `attempt to call ${describeOperand(callee, site)}`);
 }
 
 /** Calls a Lua value from inside a library function, accounting for the extra depth and stack. */
@@ -49,32 +49,32 @@ export function callFromLibrary(callee: Value, args: Value[]): CallResults {
   const { site } = luaRunState;
   chargeSteps(CALL_STEPS + args.length);
   enter(site);
-  meter.nesting += LIBRARY_NESTING;
-  const results = call(callee, args);
-  meter.nesting -= LIBRARY_NESTING;
-  meter.depth--;
+  scriptUsage.nesting += LIBRARY_NESTING;
+  const results = callLuaValue(callee, args);
+  scriptUsage.nesting -= LIBRARY_NESTING;
+  scriptUsage.depth--;
   luaRunState.site = site;
   return results;
 }
 
 /** Returns a Lua error instead of throwing it. Limits and errors of the host pass through. */
 export function protectedCall<T>(work: () => T): T | LuaError {
-  const { depth, nesting } = meter;
+  const { depth, nesting } = scriptUsage;
   const { site } = luaRunState;
   try {
     return work();
   } catch (error) {
     if (!(error instanceof LuaError)) throw error;
-    meter.depth = depth;
-    meter.nesting = nesting;
+    scriptUsage.depth = depth;
+    scriptUsage.nesting = nesting;
     luaRunState.site = site;
     return error;
   }
 }
 
 function enter(site: SourceLocation | undefined): void {
-  if (meter.depth >= meter.depthMax) throw new LimitExceeded("depth");
-  luaRunState.callers[meter.depth++] = site;
+  if (scriptUsage.depth >= scriptUsage.depthMax) throw new ScriptLimitExceeded("depth");
+  luaRunState.callers[scriptUsage.depth++] = site;
 }
 
 function callClosure(
@@ -82,25 +82,25 @@ function callClosure(
   firstArgs: Value[],
   site: SourceLocation | undefined,
 ): CallResults {
-  const { nesting } = meter;
+  const { nesting } = scriptUsage;
   enter(site);
   for (let closure = first, args = firstArgs; ;) {
     const { code, upvalues } = closure;
     chargeSteps(CALL_STEPS + (code.slots >> 2));
-    meter.nesting = nesting + code.nesting;
+    scriptUsage.nesting = nesting + code.nesting;
     const slots = new Array<Value>(code.slots);
     const given = Math.min(code.parameters, args.length);
     for (let at = 0; at < given; at++) slots[at] = args[at];
     const varargs = code.hasVarargs ? args.slice(given) : noValues;
-    const frame: Frame = { slots, upvalues, varargs, results: noValues, tailCallee: undefined };
+    const frame: CallFrame = { slots, upvalues, varargs, results: noValues, tailCallee: undefined };
     code.body(frame);
     if (frame.tailCallee === undefined) {
-      meter.depth--;
-      meter.nesting = nesting;
+      scriptUsage.depth--;
+      scriptUsage.nesting = nesting;
       return frame.results;
     }
     closure = frame.tailCallee;
     args = frame.results as Value[];
-    luaRunState.callers[meter.depth - 1] = undefined;
+    luaRunState.callers[scriptUsage.depth - 1] = undefined;
   }
 }

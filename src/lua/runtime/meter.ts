@@ -18,7 +18,7 @@ export interface ScriptLimits {
   readonly timeMs: number;
 }
 
-export interface ResourceGauges {
+export interface TimeAndHeapGauges {
   monotonicMs(): number;
   heapBytes(): number;
 }
@@ -26,10 +26,10 @@ export interface ResourceGauges {
 /**
  * Aborts a run and cannot be caught by Lua code. The limit "stack" is a JavaScript stack overflow.
  */
-export class LimitExceeded extends Error {
+export class ScriptLimitExceeded extends Error {
   readonly limit: keyof ScriptLimits | "stack";
 
-  constructor(limit: LimitExceeded["limit"]) {
+  constructor(limit: ScriptLimitExceeded["limit"]) {
     super(`Script exceeded a limit: ${limit}`);
     this.limit = limit;
   }
@@ -46,7 +46,7 @@ const stackFiller: readonly number[] = new Array<number>(20 * 1024).fill(0);
 
 interface Run {
   readonly limits: ScriptLimits;
-  readonly gauges: ResourceGauges;
+  readonly gauges: TimeAndHeapGauges;
   readonly deadline: number;
   /** The remaining step budget, excluding the steps already granted in `meter.slice`. */
   steps: number;
@@ -54,7 +54,7 @@ interface Run {
   heapBytes: number;
 }
 
-export const meter = {
+export const scriptUsage = {
   /** The steps left until the clock and the heap are checked again. */
   slice: 0,
   allocatedBytes: 0,
@@ -66,18 +66,28 @@ export const meter = {
 
 let current: Run | undefined;
 
-/** Runs `work` under the given limits. Throws LimitExceeded if it exceeds one. */
-export function runWithLimits<T>(limits: ScriptLimits, gauges: ResourceGauges, work: () => T): T {
+/** Runs `work` under the given limits. Throws ScriptLimitExceeded if it exceeds one. */
+export function runWithLimits<T>(
+  limits: ScriptLimits,
+  gauges: TimeAndHeapGauges,
+  work: () => T,
+): T {
   assert(current === undefined, "Scripts must not be nested");
-  meter.slice = Math.min(limits.steps, SLICE_STEPS);
-  meter.allocatedBytes = meter.depth = meter.nesting = 0;
-  meter.depthMax = limits.depth;
+  scriptUsage.slice = Math.min(limits.steps, SLICE_STEPS);
+  scriptUsage.allocatedBytes = scriptUsage.depth = scriptUsage.nesting = 0;
+  scriptUsage.depthMax = limits.depth;
   const deadline = gauges.monotonicMs() + limits.timeMs;
-  current = { limits, gauges, deadline, steps: limits.steps - meter.slice, heapBytes: Infinity };
+  current = {
+    limits,
+    gauges,
+    deadline,
+    steps: limits.steps - scriptUsage.slice,
+    heapBytes: Infinity,
+  };
   try {
     return work();
   } catch (error) {
-    throw isStackOverflow(error) ? new LimitExceeded("stack") : error;
+    throw isStackOverflow(error) ? new ScriptLimitExceeded("stack") : error;
   } finally {
     current = undefined;
   }
@@ -88,51 +98,51 @@ export function isStackOverflow(error: unknown): boolean {
 }
 
 export function chargeSteps(steps: number): void {
-  if ((meter.slice -= steps) < 0) nextSlice(0);
+  if ((scriptUsage.slice -= steps) < 0) nextSlice(0);
 }
 
 /** Charges the steps for one pass of native code over `bytes` bytes. */
-export function chargeByteScan(bytes: number): void {
+export function chargeStepsForBytes(bytes: number): void {
   chargeSteps((bytes / BYTES_PER_STEP) | 0);
 }
 
 /** Charges an allocation against the run's limits. Call this before allocating. */
 export function chargeAllocation(bytes: number): void {
-  if (bytes > ALLOCATION_BYTES_MAX) throw new LimitExceeded("memoryBytes");
-  meter.allocatedBytes += bytes;
-  if ((meter.slice -= (bytes / BYTES_PER_STEP) | 0) < 0) nextSlice(bytes);
+  if (bytes > ALLOCATION_BYTES_MAX) throw new ScriptLimitExceeded("memoryBytes");
+  scriptUsage.allocatedBytes += bytes;
+  if ((scriptUsage.slice -= (bytes / BYTES_PER_STEP) | 0) < 0) nextSlice(bytes);
 }
 
 /** Throws if the deadline has passed. Use it after work in the host, which steps do not measure. */
 export function checkDeadline(): void {
   if (current !== undefined && current.gauges.monotonicMs() > current.deadline) {
-    throw new LimitExceeded("timeMs");
+    throw new ScriptLimitExceeded("timeMs");
   }
 }
 
 /** Overflows the stack now if it is nearly full, so that this cannot happen inside the host. */
 export function requireStackSpace(): void {
-  if (meter.nesting > SHALLOW_NESTING) Reflect.apply(Array.of, undefined, stackFiller);
+  if (scriptUsage.nesting > SHALLOW_NESTING) Reflect.apply(Array.of, undefined, stackFiller);
 }
 
 function nextSlice(neededBytes: number): void {
   const run = current;
   if (run === undefined) {
     // No script is running, as when the libraries are first built, so no limit applies.
-    meter.slice = SLICE_STEPS;
+    scriptUsage.slice = SLICE_STEPS;
     return;
   }
   checkMemory(run, neededBytes);
-  run.steps += meter.slice;
-  if (run.steps < 0) throw new LimitExceeded("steps");
-  meter.slice = Math.min(run.steps, SLICE_STEPS);
-  run.steps -= meter.slice;
+  run.steps += scriptUsage.slice;
+  if (run.steps < 0) throw new ScriptLimitExceeded("steps");
+  scriptUsage.slice = Math.min(run.steps, SLICE_STEPS);
+  run.steps -= scriptUsage.slice;
   checkDeadline();
 }
 
 function checkMemory(run: Run, neededBytes: number): void {
   const heapBytes = run.gauges.heapBytes();
   run.heapBytes = Math.min(run.heapBytes, heapBytes);
-  const usedBytes = Math.min(meter.allocatedBytes, heapBytes - run.heapBytes + neededBytes);
-  if (usedBytes > run.limits.memoryBytes) throw new LimitExceeded("memoryBytes");
+  const usedBytes = Math.min(scriptUsage.allocatedBytes, heapBytes - run.heapBytes + neededBytes);
+  if (usedBytes > run.limits.memoryBytes) throw new ScriptLimitExceeded("memoryBytes");
 }

@@ -8,7 +8,9 @@ const hexadecimal = /^[+-]?0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?
 const notFinite = /^[+-]?(?:(nan)|inf(?:inity)?)/i;
 
 /** Returns the number at the start of the text, and its length. */
-export function readNumber(text: string): readonly [value: number, length: number] | undefined {
+export function parseLeadingNumber(
+  text: string,
+): readonly [value: number, length: number] | undefined {
   const sign = text.startsWith("-") ? -1 : 1;
   const hex = hexadecimal.exec(text);
   if (hex !== null) {
@@ -42,14 +44,14 @@ export function trimSpace(text: string): string {
 }
 
 /** Lua's coercion to a number. */
-export function toNumber(value: Value): number | undefined {
+export function coerceToLuaNumber(value: Value): number | undefined {
   if (typeof value === "number") return value;
   if (typeof value !== "string") return undefined;
   chargeSteps(CONVERSION_STEPS + value.length);
   const plain = shortInteger(value);
   if (plain !== undefined) return plain;
   const text = trimSpace(truncateAtNul(value));
-  const found = readNumber(text);
+  const found = parseLeadingNumber(text);
   return found?.[1] === text.length ? found[0] : undefined;
 }
 
@@ -65,7 +67,7 @@ function shortInteger(text: string): number | undefined {
 }
 
 /** Lua's coercion to a string. */
-export function toText(value: Value): string | undefined {
+export function coerceToLuaString(value: Value): string | undefined {
   if (typeof value === "string") return value;
   return typeof value === "number" ? formatNumber(value, 14) : undefined;
 }
@@ -76,7 +78,7 @@ export function toInteger(value: number): number {
 }
 
 /** Converts to an unsigned 64-bit integer like C on x86. */
-export function toUnsigned(value: number): bigint {
+export function toUint64(value: number): bigint {
   if (value >= 2 ** 64) return 0n;
   return BigInt.asUintN(64, BigInt(value >= 2 ** 63 ? value : toInteger(value)));
 }
@@ -85,7 +87,7 @@ export function toUnsigned(value: number): bigint {
  * Returns whether C prints a minus sign for the value. That includes NaN, because 0/0 is negative
  * on x86.
  */
-export function hasMinus(value: number): boolean {
+export function printsMinusSign(value: number): boolean {
   return !(value > 0) && !Object.is(value, 0);
 }
 
@@ -93,17 +95,17 @@ export function hasMinus(value: number): boolean {
 export function formatNumber(value: number, precision: number): string {
   chargeSteps(CONVERSION_STEPS);
   const size = Math.abs(value);
-  const sign = hasMinus(value) ? "-" : "";
+  const sign = printsMinusSign(value) ? "-" : "";
   if (Number.isSafeInteger(size)) {
     const digits = String(size);
     if (digits.length <= precision) return sign + digits;
   }
   if (!Number.isFinite(size)) return sign + (size > 0 ? "inf" : "nan");
-  return sign + withoutTrailingZeros(formatGeneral(size, precision));
+  return sign + withoutTrailingZeros(formatSignificantDigits(size, precision));
 }
 
 /** Formats a finite, non-negative number like printf's %g, but keeps trailing zeros. */
-export function formatGeneral(size: number, precision: number): string {
+export function formatSignificantDigits(size: number, precision: number): string {
   const text = formatExponential(size, precision - 1);
   const exponent = Number(text.slice(text.indexOf("e") + 1));
   if (exponent < -4 || exponent >= precision) return text;

@@ -2,10 +2,10 @@
  * Implements Lua's operators with their coercions, metamethods and errors. `site` is the source
  * location for errors, and is omitted when a library function is the caller.
  */
-import { call, callFromLibrary, describeOperand, metamethod } from "./calls.ts";
-import { chargeAllocation, chargeSteps, chargeByteScan } from "./meter.ts";
-import { toNumber, toText } from "./numbers.ts";
-import { errorAt } from "./state.ts";
+import { callLuaValue, callFromLibrary, describeOperand, findMetamethod } from "./calls.ts";
+import { chargeAllocation, chargeSteps, chargeStepsForBytes } from "./meter.ts";
+import { coerceToLuaNumber, coerceToLuaString } from "./numbers.ts";
+import { luaErrorAt } from "./state.ts";
 import type { LuaError, SourceLocation } from "./state.ts";
 import { firstResult, isFunction, isTruthy, Table, typeName } from "./values.ts";
 import type { Value } from "./values.ts";
@@ -17,13 +17,13 @@ export const STRING_OVERHEAD_BYTES = 32;
  * heap.
  */
 const LAZY_BYTES_MAX = 256;
-export const readOnlyMessage = "Attempt to modify a readonly table";
+export const readOnlyTableMessage = "Attempt to modify a readonly table";
 
 type Binary<T> = (left: Value, right: Value, site?: SourceLocation) => T;
 
 function callHandler(handler: Value, args: Value[], site: SourceLocation | undefined): Value {
   if (site === undefined) return firstResult(callFromLibrary(handler, args));
-  return firstResult(call(handler, args, isFunction(handler) ? site : unnamed(site)));
+  return firstResult(callLuaValue(handler, args, isFunction(handler) ? site : unnamed(site)));
 }
 
 function unnamed(site: SourceLocation | undefined): SourceLocation | undefined {
@@ -31,7 +31,7 @@ function unnamed(site: SourceLocation | undefined): SourceLocation | undefined {
 }
 
 function notIndexable(value: Value, site: SourceLocation | undefined): LuaError {
-  return errorAt(site, `attempt to index ${describeOperand(value, site)}`);
+  return luaErrorAt(site, `attempt to index ${describeOperand(value, site)}`);
 }
 
 export function getIndexedValue(base: Value, key: Value, site?: SourceLocation): Value {
@@ -41,7 +41,7 @@ export function getIndexedValue(base: Value, key: Value, site?: SourceLocation):
       if (value !== undefined || object.metatable === undefined) return value;
     }
     chargeSteps(2);
-    const handler = metamethod(object, "__index");
+    const handler = findMetamethod(object, "__index");
     if (isFunction(handler)) return callHandler(handler, [object, key], site);
     if (handler === undefined) {
       if (object instanceof Table) return undefined;
@@ -49,12 +49,12 @@ export function getIndexedValue(base: Value, key: Value, site?: SourceLocation):
     }
     object = handler;
   }
-  throw errorAt(site, "loop in gettable");
+  throw luaErrorAt(site, "loop in gettable");
 }
 
 export function checkTableKey(key: Value, site?: SourceLocation): void {
-  if (key === undefined) throw errorAt(site, "table index is nil");
-  if (Number.isNaN(key)) throw errorAt(site, "table index is NaN");
+  if (key === undefined) throw luaErrorAt(site, "table index is nil");
+  if (Number.isNaN(key)) throw luaErrorAt(site, "table index is NaN");
 }
 
 /** Returns a function that performs `base[key] = value` and reports errors at `site`. */
@@ -63,9 +63,9 @@ export function createFieldAssigner(
 ): (base: Value, key: Value, value: Value) => unknown {
   return (base, key, value) => {
     for (let object = base, hops = 0; hops < METATABLE_CHAIN_MAX; hops++) {
-      const handler = metamethod(object, "__newindex");
+      const handler = findMetamethod(object, "__newindex");
       if (object instanceof Table) {
-        if (object.isReadOnly) throw errorAt(site, readOnlyMessage);
+        if (object.isReadOnly) throw luaErrorAt(site, readOnlyTableMessage);
         checkTableKey(key, site);
         if (handler === undefined || object.get(key) !== undefined) return object.set(key, value);
       }
@@ -74,12 +74,12 @@ export function createFieldAssigner(
       chargeSteps(2);
       object = handler;
     }
-    throw errorAt(site, "loop in settable");
+    throw luaErrorAt(site, "loop in settable");
   };
 }
 
 /** C's pow(), which differs from `**` where the base is 1 or -1. */
-export function power(base: number, exponent: number): number {
+export function powLikeC(base: number, exponent: number): number {
   if (base === 1 || (base === -1 && Math.abs(exponent) === Infinity)) return 1;
   // V8 misses the nearest double for some powers of ten, which scripts use for rounding.
   if (base === 10 && (exponent | 0) === exponent) return Number(`1e${exponent}`);
@@ -88,13 +88,13 @@ export function power(base: number, exponent: number): number {
 
 function arithmetic(event: string, compute: (a: number, b: number) => number): Binary<Value> {
   return (left, right, site) => {
-    const a = toNumber(left);
-    const b = toNumber(right);
+    const a = coerceToLuaNumber(left);
+    const b = coerceToLuaNumber(right);
     if (a !== undefined && b !== undefined) return compute(a, b);
-    const handler = metamethod(left, event) ?? metamethod(right, event);
+    const handler = findMetamethod(left, event) ?? findMetamethod(right, event);
     if (handler !== undefined) return callHandler(handler, [left, right], site);
     const culprit = a === undefined ? describeOperand(left, site) : describeOperand(right, site, 1);
-    throw errorAt(site, `attempt to perform arithmetic on ${culprit}`);
+    throw luaErrorAt(site, `attempt to perform arithmetic on ${culprit}`);
   };
 }
 
@@ -103,34 +103,34 @@ export const subtract = arithmetic("__sub", (a, b) => a - b);
 export const multiply = arithmetic("__mul", (a, b) => a * b);
 export const divide = arithmetic("__div", (a, b) => a / b);
 export const modulo = arithmetic("__mod", (a, b) => a - Math.floor(a / b) * b);
-export const exponentiate = arithmetic("__pow", power);
+export const exponentiate = arithmetic("__pow", powLikeC);
 /**
  * Implements unary minus. The operand is passed twice, as Lua passes it to the __unm metamethod.
  */
 export const negate = arithmetic("__unm", (a) => -a);
 
 export function concatenate(left: Value, right: Value, site: SourceLocation): Value {
-  const a = toText(left);
-  const b = toText(right);
+  const a = coerceToLuaString(left);
+  const b = coerceToLuaString(right);
   if (a !== undefined && b !== undefined) {
     const bytes = a.length + b.length;
     chargeAllocation(STRING_OVERHEAD_BYTES + bytes);
     return bytes <= LAZY_BYTES_MAX ? a + b : [a, b].join("");
   }
-  const handler = metamethod(left, "__concat") ?? metamethod(right, "__concat");
+  const handler = findMetamethod(left, "__concat") ?? findMetamethod(right, "__concat");
   if (handler !== undefined) return callHandler(handler, [left, right], site);
   const culprit = a === undefined ? describeOperand(left, site) : describeOperand(right, site, 1);
-  throw errorAt(site, `attempt to concatenate ${culprit}`);
+  throw luaErrorAt(site, `attempt to concatenate ${culprit}`);
 }
 
 export function lengthOf(value: Value, site: SourceLocation): number {
   if (typeof value === "string" || value instanceof Table) return value.length;
-  throw errorAt(site, `attempt to get length of ${describeOperand(value, site)}`);
+  throw luaErrorAt(site, `attempt to get length of ${describeOperand(value, site)}`);
 }
 
 export function rawEquals(left: Value, right: Value): boolean {
   if (typeof left === "string" && typeof right === "string" && left.length === right.length) {
-    chargeByteScan(left.length);
+    chargeStepsForBytes(left.length);
   }
   return left === right;
 }
@@ -144,7 +144,7 @@ export function equals(left: Value, right: Value, site: SourceLocation): boolean
 export function isLess(left: Value, right: Value, site?: SourceLocation): boolean {
   if (typeof left === "number" && typeof right === "number") return left < right;
   if (typeof left === "string" && typeof right === "string") {
-    chargeByteScan(Math.min(left.length, right.length));
+    chargeStepsForBytes(Math.min(left.length, right.length));
     return left < right;
   }
   const handler = sharedHandler(left, right, "__lt");
@@ -152,7 +152,7 @@ export function isLess(left: Value, right: Value, site?: SourceLocation): boolea
   return isTruthy(callHandler(handler, [left, right], site));
 }
 
-export function isAtMost(left: Value, right: Value, site: SourceLocation): boolean {
+export function isLessOrEqual(left: Value, right: Value, site: SourceLocation): boolean {
   if (typeof left === "number" && typeof right === "number") return left <= right;
   if (typeof left === "string" && typeof right === "string") return !isLess(right, left);
   const handler = sharedHandler(left, right, "__le");
@@ -162,12 +162,12 @@ export function isAtMost(left: Value, right: Value, site: SourceLocation): boole
 }
 
 function sharedHandler(left: Value, right: Value, event: string): Value {
-  const handler = metamethod(left, event);
-  return handler === metamethod(right, event) ? handler : undefined;
+  const handler = findMetamethod(left, event);
+  return handler === findMetamethod(right, event) ? handler : undefined;
 }
 
 function notComparable(left: Value, right: Value, site: SourceLocation | undefined): LuaError {
   const a = typeName(left);
   const b = typeName(right);
-  return errorAt(site, `attempt to compare ${a === b ? `two ${a} values` : `${a} with ${b}`}`);
+  return luaErrorAt(site, `attempt to compare ${a === b ? `two ${a} values` : `${a} with ${b}`}`);
 }

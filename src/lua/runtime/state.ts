@@ -1,6 +1,6 @@
 /** The state of the running script, and Lua errors, which take their position from it. */
-import { chargeAllocation, meter, runWithLimits, chargeSteps } from "./meter.ts";
-import type { ResourceGauges, ScriptLimits } from "./meter.ts";
+import { chargeAllocation, scriptUsage, runWithLimits, chargeSteps } from "./meter.ts";
+import type { TimeAndHeapGauges, ScriptLimits } from "./meter.ts";
 import type { Table, Value } from "./values.ts";
 
 /**
@@ -44,14 +44,14 @@ export const luaRunState: State = {
 
 export interface RunOptions {
   readonly limits: ScriptLimits;
-  readonly gauges: ResourceGauges;
+  readonly gauges: TimeAndHeapGauges;
   /** The seed for math.random(). */
   readonly seed: number;
 }
 
 /**
  * Runs `work` under the limits. All compiling and calling of Lua code must happen inside it. Throws
- * LuaError or LimitExceeded.
+ * LuaError or ScriptLimitExceeded.
  */
 export function runLua<T>({ limits, gauges, seed }: RunOptions, work: () => T): T {
   luaRunState.seed = seed;
@@ -82,7 +82,7 @@ export class LuaError {
   constructor(value: Value, site = luaRunState.site) {
     chargeSteps(ERROR_STEPS);
     this.value = value;
-    this.site = site ?? luaRunState.callers.findLast((each, at) => at < meter.depth && each);
+    this.site = site ?? luaRunState.callers.findLast((each, at) => at < scriptUsage.depth && each);
   }
 }
 
@@ -94,11 +94,11 @@ export function prefixWithSourceLocation(
   return site === undefined ? message : [site.chunk, ":", site.line, ": ", message].join("");
 }
 
-export function errorAt(site: SourceLocation | undefined, message: string): LuaError {
+export function luaErrorAt(site: SourceLocation | undefined, message: string): LuaError {
   return new LuaError(prefixWithSourceLocation(message, site), site);
 }
 
 /** Returns an error of a library function, at the position of its call. */
-export function libraryError(message: string): LuaError {
-  return errorAt(luaRunState.site, message);
+export function libraryCallError(message: string): LuaError {
+  return luaErrorAt(luaRunState.site, message);
 }

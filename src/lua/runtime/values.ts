@@ -8,7 +8,7 @@
  *
  * Keys of tables are never names of JavaScript properties, so a script cannot reach a prototype.
  */
-import { chargeAllocation, chargeSteps, chargeByteScan } from "./meter.ts";
+import { chargeAllocation, chargeSteps, chargeStepsForBytes } from "./meter.ts";
 
 export type Value = undefined | null | boolean | number | string | Table | Closure | NativeFunction;
 /** The return values of a call. A single value need not be wrapped in an array. */
@@ -30,7 +30,7 @@ export interface UpvalueCell {
 }
 
 /** An active call of a closure. */
-export interface Frame {
+export interface CallFrame {
   readonly slots: (Value | UpvalueCell)[];
   readonly upvalues: readonly UpvalueCell[];
   readonly varargs: readonly Value[];
@@ -40,20 +40,20 @@ export interface Frame {
 }
 
 /** A compiled function. */
-export interface Prototype {
+export interface FunctionPrototype {
   readonly parameters: number;
   readonly hasVarargs: boolean;
   readonly slots: number;
   /** The depth of the function's syntax tree, which estimates its use of the JavaScript stack. */
   readonly nesting: number;
-  readonly body: (frame: Frame) => unknown;
+  readonly body: (frame: CallFrame) => unknown;
 }
 
 export class Closure {
-  readonly code: Prototype;
+  readonly code: FunctionPrototype;
   readonly upvalues: readonly UpvalueCell[];
 
-  constructor(code: Prototype, upvalues: readonly UpvalueCell[]) {
+  constructor(code: FunctionPrototype, upvalues: readonly UpvalueCell[]) {
     this.code = code;
     this.upvalues = upvalues;
   }
@@ -154,7 +154,7 @@ export class Table {
   #find(key: Value): number {
     const entries = this.#entries;
     if (entries === undefined) return -1;
-    if (typeof key === "string") chargeByteScan(key.length);
+    if (typeof key === "string") chargeStepsForBytes(key.length);
     if (this.#index !== undefined) return this.#index.get(key) ?? -1;
     for (let at = 0; at < entries.length; at += 2) if (entries[at] === key) return at;
     return -1;
@@ -204,14 +204,14 @@ export class Table {
   }
 }
 
-export function tableOf(fields: Readonly<Record<string, Value>>): Table {
+export function tableFromFields(fields: Readonly<Record<string, Value>>): Table {
   const table = new Table();
   for (const [name, value] of Object.entries(fields)) table.set(name, value);
   return table;
 }
 
 export function readOnlyTable(fields: Readonly<Record<string, Value>>): Table {
-  const table = tableOf(fields);
+  const table = tableFromFields(fields);
   table.isReadOnly = true;
   return table;
 }

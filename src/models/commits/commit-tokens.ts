@@ -50,7 +50,11 @@ export interface CommitOutcome {
  * Returns the outcome for a token, or undefined if it is unknown or has expired by shard time
  * `now`.
  */
-export function findOutcome(view: ReadView, token: Key, now: number): CommitOutcome | undefined {
+export function findCommitOutcome(
+  view: ReadView,
+  token: Key,
+  now: number,
+): CommitOutcome | undefined {
   const row = view.get(outcomeKind + token);
   if (row === undefined || timeOf(row) + TOKEN_RETENTION_MS <= now) return undefined;
   return { stamp: row[0] === COMMITTED ? row.slice(STAMP_AT) : undefined };
@@ -60,12 +64,12 @@ export function findOutcome(view: ReadView, token: Key, now: number): CommitOutc
  * Records the token as committed within `tx`, and returns the versionstamp. Throws ALREADY_EXISTS
  * if the token was already committed, or CONFLICT if a lookup has aborted it.
  */
-export function recordCommitted(tx: Transaction, token: Key): Uint8Array {
-  const known = findOutcome(tx, token, tx.now);
+export function recordTokenCommitted(tx: Transaction, token: Key): Uint8Array {
+  const known = findCommitOutcome(tx, token, tx.now);
   if (known !== undefined)
     throw known.stamp === undefined ? abortedError() : alreadyCommittedError();
   write(tx, token, (stamp) => Buffer.concat([head(COMMITTED, tx.now), stamp()]));
-  const stamp = findOutcome(tx, token, tx.now)?.stamp;
+  const stamp = findCommitOutcome(tx, token, tx.now)?.stamp;
   assert(stamp !== undefined, "An outcome that was written must be there");
   return stamp;
 }
@@ -74,15 +78,15 @@ export function recordCommitted(tx: Transaction, token: Key): Uint8Array {
  * Returns a token's outcome. An unknown token is recorded as aborted, so that it cannot commit
  * later.
  */
-export function findOutcomeOrAbort(tx: Transaction, token: Key): CommitOutcome {
-  const known = findOutcome(tx, token, tx.now);
+export function findOutcomeOrAbortToken(tx: Transaction, token: Key): CommitOutcome {
+  const known = findCommitOutcome(tx, token, tx.now);
   if (known !== undefined) return known;
   write(tx, token, () => head(ABORTED, tx.now));
   return { stamp: undefined };
 }
 
 /** Throws INVALID_ARGUMENT if the token is empty or too long. */
-export function checkToken(token: Key): void {
+export function checkCommitToken(token: Key): void {
   if (token.length >= 1 && token.length <= TOKEN_BYTES_MAX) return;
   throw new CronosError(
     "INVALID_ARGUMENT",

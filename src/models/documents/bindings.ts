@@ -23,7 +23,7 @@ export interface BindingUpdateSpec {
   readonly isMulti: boolean;
 }
 
-export interface Binding {
+export interface TopicBucketBinding {
   /** The id of the namespace that contains the topics. */
   readonly namespaceId: number;
   readonly name: string;
@@ -39,29 +39,32 @@ export interface Binding {
 }
 
 /** Returns the bindings of one namespace or of all namespaces, sorted by name within each. */
-export function listBindings(view: ReadView, namespaceId?: number): readonly Binding[] {
+export function listTopicBindings(
+  view: ReadView,
+  namespaceId?: number,
+): readonly TopicBucketBinding[] {
   const head =
     namespaceId === undefined ? bindingRowPrefix : bindingRowPrefix + encodeKeyU32(namespaceId);
   const { start, end } = rowRangeOfPrefix(head);
   return Array.from(view.range(start, end), ([row, value]) => decode(row, asBuffer(value)));
 }
 
-export function findBinding(
+export function findTopicBinding(
   view: Pick<ReadView, "get">,
   namespaceId: number,
   name: string,
-): Binding | undefined {
+): TopicBucketBinding | undefined {
   const row = bindingKey(namespaceId, name);
   const value = view.get(row);
   return value && decode(row, asBuffer(value));
 }
 
-export function putBinding(tx: Transaction, binding: Binding): void {
-  tx.put(bindingKey(binding.namespaceId, binding.name), encodeBinding(binding));
+export function putTopicBinding(tx: Transaction, binding: TopicBucketBinding): void {
+  tx.put(bindingKey(binding.namespaceId, binding.name), encodeTopicBinding(binding));
 }
 
 /** Encodes a binding, except for its namespace id and name, which are in the row key. */
-export function encodeBinding(binding: Binding): Buffer {
+export function encodeTopicBinding(binding: TopicBucketBinding): Buffer {
   const { topic, isPattern, target, update, user } = binding;
   const fields: readonly (readonly [string, BsonValue | undefined])[] = [
     [isPattern ? "pattern" : "topic", topic],
@@ -78,7 +81,7 @@ export function encodeBinding(binding: Binding): Buffer {
 }
 
 /** Deletes a binding. Returns false if it did not exist. */
-export function deleteBinding(tx: Transaction, namespaceId: number, name: string): boolean {
+export function deleteTopicBinding(tx: Transaction, namespaceId: number, name: string): boolean {
   const row = bindingKey(namespaceId, name);
   const isThere = tx.get(row) !== undefined;
   if (isThere) tx.delete(row);
@@ -89,7 +92,7 @@ function bindingKey(namespaceId: number, name: string): Key {
   return bindingRowPrefix + encodeKeyU32(namespaceId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 
-function decode(row: Key, value: Buffer): Binding {
+function decode(row: Key, value: Buffer): TopicBucketBinding {
   const key = keyToBytes(row.slice(bindingRowPrefix.length));
   const fields = readDocument(value);
   const pattern = fields.get("pattern");

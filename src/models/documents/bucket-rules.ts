@@ -8,15 +8,15 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
-import { hasIndexEntries } from "./bucket.ts";
+import { indexStoresEntryRows } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { IndexKeyExtractor } from "./index-keys.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
-import { searchIndexesOf } from "./search-definition.ts";
+import { usableTextAndGeoIndexes } from "./search-definition.ts";
 import { createSearchKeyExtractor } from "./search/search-keys.ts";
 import type { SearchKeyExtractor } from "./search/search-keys.ts";
-import { Validator } from "./validator.ts";
-import { VectorRows } from "./vector/vector-rows.ts";
+import { DocumentValidator } from "./validator.ts";
+import { VectorRowWriter } from "./vector/vector-rows.ts";
 
 const noKeys: DocumentIndexKeys = {
   keys: [],
@@ -25,7 +25,7 @@ const noKeys: DocumentIndexKeys = {
   isMissing: true,
 };
 
-export class CompiledIndex {
+export class CompiledIndexRules {
   readonly index: Index;
   readonly finder: IndexKeyExtractor;
   readonly collation: Collation | undefined;
@@ -80,29 +80,29 @@ export class CompiledIndex {
   }
 }
 
-export class CompiledBucket {
+export class CompiledBucketRules {
   /** The ordinary indexes on field values. */
-  readonly indexes: readonly CompiledIndex[];
+  readonly indexes: readonly CompiledIndexRules[];
   /** Text and geo indexes. */
-  readonly searches: readonly CompiledIndex[];
+  readonly searches: readonly CompiledIndexRules[];
   /** All indexes that have entries: the union of `indexes` and `searches`. */
-  readonly withEntries: readonly CompiledIndex[];
-  readonly vectors: readonly VectorRows[];
+  readonly withEntries: readonly CompiledIndexRules[];
+  readonly vectors: readonly VectorRowWriter[];
   /** The index definitions that $text, $near and $geoNear need. */
   readonly searchIndexes: SearchIndexes;
-  readonly validator: Validator | undefined;
+  readonly validator: DocumentValidator | undefined;
   #plain: ReadonlyMap<string, Index> | undefined;
 
   constructor(bucket: Bucket) {
     const { indexes } = bucket;
     this.withEntries = indexes
-      .filter((index) => hasIndexEntries(index) && index.state !== "failed")
-      .map((index) => new CompiledIndex(index));
+      .filter((index) => indexStoresEntryRows(index) && index.state !== "failed")
+      .map((index) => new CompiledIndexRules(index));
     this.indexes = this.withEntries.filter(({ search }) => search === undefined);
     this.searches = this.withEntries.filter(({ search }) => search !== undefined);
-    this.vectors = VectorRows.of(indexes);
-    this.searchIndexes = searchIndexesOf(indexes);
-    this.validator = Validator.of(bucket);
+    this.vectors = VectorRowWriter.of(indexes);
+    this.searchIndexes = usableTextAndGeoIndexes(indexes);
+    this.validator = DocumentValidator.of(bucket);
   }
 
   /**
@@ -115,7 +115,7 @@ export class CompiledBucket {
   }
 }
 
-function plainIndexes(rules: readonly CompiledIndex[]): ReadonlyMap<string, Index> {
+function plainIndexes(rules: readonly CompiledIndexRules[]): ReadonlyMap<string, Index> {
   const plain = new Map<string, Index>();
   for (const { index } of rules) {
     const { fields, partialFilter, collation } = index;
@@ -129,20 +129,23 @@ function plainIndexes(rules: readonly CompiledIndex[]): ReadonlyMap<string, Inde
   return plain;
 }
 
-const rulesCache = new WeakMap<Bucket, CompiledBucket>();
+const rulesCache = new WeakMap<Bucket, CompiledBucketRules>();
 
-export function compiledBucketOf(bucket: Bucket): CompiledBucket {
+export function compiledRulesOfBucket(bucket: Bucket): CompiledBucketRules {
   let rules = rulesCache.get(bucket);
   if (rules === undefined) {
-    rules = new CompiledBucket(bucket);
+    rules = new CompiledBucketRules(bucket);
     rulesCache.set(bucket, rules);
   }
   return rules;
 }
 
 /** Returns the validator that a write has to pass, if any. */
-export function validatorOf(bucket: Bucket | undefined, isBypassed = false): Validator | undefined {
-  return bucket === undefined || isBypassed ? undefined : compiledBucketOf(bucket).validator;
+export function validatorOf(
+  bucket: Bucket | undefined,
+  isBypassed = false,
+): DocumentValidator | undefined {
+  return bucket === undefined || isBypassed ? undefined : compiledRulesOfBucket(bucket).validator;
 }
 
 /** Up to this many keys are searched linearly instead of through a Set. */

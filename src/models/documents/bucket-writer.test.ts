@@ -4,11 +4,11 @@ import { checkDocumentRows } from "../../../test/support/document-rows.ts";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
-import { BucketWriter, documentAt, idKeyOf, withIdFirst } from "./bucket-writer.ts";
+import { BucketWriter, readDocumentByIdKey, documentIdKey, withIdFirst } from "./bucket-writer.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
 import { withIndex } from "./bucket.ts";
 import { BucketCatalog, allocateCatalogId } from "./catalog.ts";
-import { defineIndex } from "./define-index.ts";
+import { newIndexFromDefinition } from "./define-index.ts";
 
 async function fixture() {
   const { shard } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
@@ -16,7 +16,7 @@ async function fixture() {
   const place = { namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
   shard.run((tx) => {
     const bucket = catalog.create(tx, place);
-    const index = defineIndex(bucket, { key: documentOf({ a: 1 }), isUnique: true });
+    const index = newIndexFromDefinition(bucket, { key: documentOf({ a: 1 }), isUnique: true });
     assert.ok(index);
     catalog.save(tx, withIndex(bucket, { ...index, state: "ready", id: allocateCatalogId(tx) }));
   });
@@ -51,7 +51,10 @@ test("a writer maintains index entries, statistics and the planner's multikey fl
   const kinds = written.map(({ kind }) => kind);
   assert.deepEqual(kinds, ["insert", "insert", "insert", "replace", "replace", "delete"]);
   const stored = encodeObject({ _id: 1, a: [5, 6] });
-  assert.deepEqual(documentAt(shard.tip, bucket.id, idKeyOf(encodeObject(one))), stored);
+  assert.deepEqual(
+    readDocumentByIdKey(shard.tip, bucket.id, documentIdKey(encodeObject(one))),
+    stored,
+  );
   await shard.close();
 });
 

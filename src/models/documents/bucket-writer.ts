@@ -16,28 +16,28 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { compiledBucketOf, keysNotIn } from "./bucket-rules.ts";
-import type { CompiledBucket, CompiledIndex } from "./bucket-rules.ts";
+import { compiledRulesOfBucket, keysNotIn } from "./bucket-rules.ts";
+import type { CompiledBucketRules, CompiledIndexRules } from "./bucket-rules.ts";
 import { withArrayDepth, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { cappedLimits, CappedInsertionOrder } from "./capped.ts";
+import { parseCappedLimits, CappedInsertionOrder } from "./capped.ts";
 import { duplicateKeyError } from "./duplicate-key.ts";
 import { addToBucketTotals } from "./bucket-totals.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
-import { isIncompleteUniqueIndex, indexBuildPosition } from "./rebuilt-index.ts";
-import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";
+import { isIncompleteUniqueIndex, readIndexBuildPosition } from "./rebuilt-index.ts";
+import type { VectorChange, VectorRowWriter } from "./vector/vector-rows.ts";
 import {
-  indexBuildKey,
-  UNIQUE_CHECK_MARKER,
+  indexBuildPositionKey,
+  UNIQUE_CHECK_POSITION_PREFIX,
   documentRowPrefix,
   indexEntryPrefix,
   encodeIndexEntryValue,
   ROW_PREFIX_BYTES,
   ID_KEY_BYTES_MAX,
-  idKeyOffset,
+  idKeyOffsetInIndexEntry,
   rowRangeOfPrefix,
-  removedEntryPrefix,
-  shortenKey,
+  removedIndexEntryPrefix,
+  truncateKeyWithHash,
 } from "./rows.ts";
 
 /** The maximum size of a document in bytes, as in MongoDB. */
@@ -47,8 +47,8 @@ export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 const CHECKED_ENTRIES = 64;
 
 /** The maximum number of documents and bytes that are indexed in a single operation. */
-export const INLINE_BUILD_DOCUMENTS_MAX = 500;
-export const INLINE_BUILD_BYTES_MAX = 500_000;
+export const INLINE_INDEX_BUILD_DOCUMENTS_MAX = 500;
+export const INLINE_INDEX_BUILD_BYTES_MAX = 500_000;
 
 /**
  * Once an operation has inserted into and evicted from a capped bucket this many bytes, its further
@@ -87,7 +87,7 @@ export interface BucketWriterOptions {
 
 export class BucketWriter {
   readonly #options: BucketWriterOptions;
-  readonly #rules: CompiledBucket;
+  readonly #rules: CompiledBucketRules;
   readonly #head: Key;
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
   readonly #order: CappedInsertionOrder | undefined;
@@ -98,9 +98,9 @@ export class BucketWriter {
   constructor(options: BucketWriterOptions) {
     this.#options = options;
     this.#bucket = options.bucket;
-    this.#rules = compiledBucketOf(options.bucket);
+    this.#rules = compiledRulesOfBucket(options.bucket);
     this.#head = documentRowPrefix(options.bucket.id);
-    const limits = cappedLimits(options.bucket.settings);
+    const limits = parseCappedLimits(options.bucket.settings);
     this.#order = limits && new CappedInsertionOrder(options.tx, options.bucket.id, limits);
   }
 
@@ -112,7 +112,7 @@ export class BucketWriter {
   insert(document: Buffer, { hasNewId = false } = {}): void {
     const { tx } = this.#options;
     this.#check(document);
-    const idKey = idKeyOf(document);
+    const idKey = documentIdKey(document);
     const row = this.#head + idKey;
     if (!hasNewId && tx.get(row) !== undefined)
       throw duplicateIdError(this.#options.fullName, document);
@@ -146,7 +146,7 @@ export class BucketWriter {
   /** Replaces the document `before` with `after`, which has the same _id. */
   replace(before: Buffer, after: Buffer, description?: UpdateDescription): void {
     this.#check(after, before);
-    const idKey = idKeyOf(before);
+    const idKey = documentIdKey(before);
     this.#options.tx.checkRow?.(this.#head + idKey);
     for (const index of this.#rules.withEntries) {
       this.#change(index, { idKey, document: after, before });
@@ -161,7 +161,7 @@ export class BucketWriter {
 
   delete(document: Buffer, isBrief = false): void {
     const { tx, onWritten } = this.#options;
-    const idKey = idKeyOf(document);
+    const idKey = documentIdKey(document);
     tx.checkRow?.(this.#head + idKey);
     for (const rules of this.#rules.withEntries) {
       for (const key of rules.storedKeysOf(document)) this.#removeEntry(rules.index, key + idKey);
@@ -178,7 +178,7 @@ export class BucketWriter {
   addEntries(document: Buffer, indexId: number): void {
     const rules = this.#rules.withEntries.find(({ index }) => index.id === indexId);
     const vectors = this.#rules.vectors.find((each) => each.indexId === indexId);
-    const idKey = idKeyOf(document);
+    const idKey = documentIdKey(document);
     if (vectors !== undefined) this.#changeVector(vectors, idKey, { after: document });
     if (rules === undefined) return;
     if (rules.index.isRebuilding !== true) rules.search?.check(document);
@@ -194,7 +194,7 @@ export class BucketWriter {
     return (document) => {
       if (rules.index.isRebuilding !== true) rules.search?.check(document);
       const found = rules.keysOf(document);
-      this.#noteShape(rules, found);
+      this.#recordIndexFlags(rules, found);
       return found.keys;
     };
   }
@@ -212,10 +212,13 @@ export class BucketWriter {
     let last: Key | undefined;
     let count = 0;
     for (const [row, value] of tx.range(head + from, rowRangeOfPrefix(head).end)) {
-      const at = idKeyOffset(row, value);
+      const at = idKeyOffsetInIndexEntry(row, value);
       const key = row.slice(ROW_PREFIX_BYTES, at);
       if (key === last) {
-        const values = rules.finder.valuesOf(must(documentAt(tx, bucket.id, row.slice(at))), key);
+        const values = rules.finder.valuesOf(
+          must(readDocumentByIdKey(tx, bucket.id, row.slice(at))),
+          key,
+        );
         throw duplicateKeyError(fullName, {
           index: rules.index.name,
           pattern: rules.index.key,
@@ -248,7 +251,7 @@ export class BucketWriter {
   }
 
   #changeVector(
-    vectors: VectorRows,
+    vectors: VectorRowWriter,
     idKey: Key,
     { before, after }: { readonly before?: Buffer | undefined; readonly after: Buffer | undefined },
   ): void {
@@ -270,7 +273,7 @@ export class BucketWriter {
 
   /** Updates the entries of one index for a change from `before` to `document`. */
   #change(
-    rules: CompiledIndex,
+    rules: CompiledIndexRules,
     change: {
       readonly idKey: Key;
       readonly document: Buffer;
@@ -295,7 +298,7 @@ export class BucketWriter {
       for (const key of added) tx.put(joinKey(head, key + idKey), value);
     }
     for (const key of keysNotIn(old, found.keys)) this.#removeEntry(rules.index, key + idKey);
-    this.#noteShape(rules, found);
+    this.#recordIndexFlags(rules, found);
   }
 
   #removeEntry({ id, state }: Index, entry: Key): void {
@@ -304,20 +307,20 @@ export class BucketWriter {
     if (state !== "building") return;
     // Record the removal, because the index build may have read the document already and would
     // otherwise add the entry back (see index-backfill.ts).
-    const row = removedEntryPrefix(id) + entry;
+    const row = removedIndexEntryPrefix(id) + entry;
     tx.put(row, noValue);
     tx.useReserve(2 * row.length);
   }
 
   #checkUnique(
-    { index, finder }: CompiledIndex,
+    { index, finder }: CompiledIndexRules,
     entry: { readonly idKey: Key; readonly document: Buffer; readonly keys: readonly Key[] },
   ): void {
     if (isIncompleteUniqueIndex(this.#options.tx, index)) this.#addRemainingEntries(index);
     for (const key of entry.keys) {
       const start = indexEntryPrefix(index.id) + key;
       for (const [row, value] of this.#options.tx.range(start, keyAfterPrefix(start))) {
-        if (row.slice(idKeyOffset(row, value)) === entry.idKey) continue;
+        if (row.slice(idKeyOffsetInIndexEntry(row, value)) === entry.idKey) continue;
         throw duplicateKeyError(this.#options.fullName, {
           index: index.name,
           pattern: index.key,
@@ -338,27 +341,30 @@ export class BucketWriter {
       return new CronosError("OVERLOADED", `Cannot add a key to ${fullName} now: ${state}`);
     };
     if (index.hasStaleEntries === true) throw refusal();
-    const reached = indexBuildPosition(tx, index);
+    const reached = readIndexBuildPosition(tx, index);
     const start = reached === undefined ? this.#head : `${this.#head}${reached}\0`;
     const documents: Buffer[] = [];
     let bytes = 0;
     for (const [, value] of tx.range(start, rowRangeOfPrefix(this.#head).end)) {
       bytes += value.length;
       if (
-        documents.push(asBuffer(value)) > INLINE_BUILD_DOCUMENTS_MAX ||
-        bytes > INLINE_BUILD_BYTES_MAX
+        documents.push(asBuffer(value)) > INLINE_INDEX_BUILD_DOCUMENTS_MAX ||
+        bytes > INLINE_INDEX_BUILD_BYTES_MAX
       )
         throw refusal();
     }
     for (const document of documents) this.addEntries(document, index.id);
-    tx.put(indexBuildKey(index.id), Buffer.from(UNIQUE_CHECK_MARKER, "latin1"));
+    tx.put(indexBuildPositionKey(index.id), Buffer.from(UNIQUE_CHECK_POSITION_PREFIX, "latin1"));
   }
 
   /**
    * Records in the definition that the index has arrays or long keys. The planner must know this by
    * the time the entries become visible.
    */
-  #noteShape({ index }: CompiledIndex, { multikey, hasLongKeys }: DocumentIndexKeys): void {
+  #recordIndexFlags(
+    { index }: CompiledIndexRules,
+    { multikey, hasLongKeys }: DocumentIndexKeys,
+  ): void {
     if (multikey === undefined && !hasLongKeys) return;
     const now = this.#bucket.indexes.find(({ id }) => id === index.id);
     if (now === undefined) return;
@@ -375,8 +381,8 @@ const noKeys: readonly Key[] = [];
 const idPattern: BsonDocument = new Map([["_id", 1]]);
 
 /** Returns the order-preserving key of the document's _id, which must exist. */
-export function idKeyOf(document: Buffer): Key {
-  return shortenKey(
+export function documentIdKey(document: Buffer): Key {
+  return truncateKeyWithHash(
     orderedKeyOfRaw(findElement(document, 0, idFieldName) as never),
     ID_KEY_BYTES_MAX,
   );
@@ -384,7 +390,7 @@ export function idKeyOf(document: Buffer): Key {
 
 /** Returns the key of the row that stores the document, which must have an _id. */
 export function documentRowKey({ id }: Bucket, document: Buffer): Key {
-  return joinKey(documentRowPrefix(id), idKeyOf(document));
+  return joinKey(documentRowPrefix(id), documentIdKey(document));
 }
 
 export function duplicateIdError(fullName: string, document: Buffer): CronosError {
@@ -436,7 +442,7 @@ function checkIdDocument(document: Buffer, at: number): void {
 }
 
 /** Returns the document with the given id key, or undefined if it does not exist. */
-export function documentAt(
+export function readDocumentByIdKey(
   view: Pick<Transaction, "get">,
   bucketId: number,
   idKey: Key,

@@ -8,7 +8,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { decodePlacement, encodePlacement } from "./placement.ts";
 import type { BucketPlacement } from "./placement.ts";
-import { entriesVersionOf } from "./search/entries-version.ts";
+import { searchIndexFormatVersion } from "./search/entries-version.ts";
 import { decodeCollation, encodeCollation } from "./stored-collation.ts";
 import { normalizeIndexDefinition } from "./text-definition.ts";
 
@@ -103,8 +103,8 @@ export function indexFieldsOf(key: BsonDocument): readonly IndexField[] {
  * Returns whether the index stores entry rows. Vector indexes store another kind of row, and
  * wildcard indexes store nothing.
  */
-export function hasIndexEntries({ fields, key }: Index): boolean {
-  return fields.length > 0 || entriesVersionOf(key) !== undefined;
+export function indexStoresEntryRows({ fields, key }: Index): boolean {
+  return fields.length > 0 || searchIndexFormatVersion(key) !== undefined;
 }
 
 /**
@@ -138,7 +138,7 @@ export function withArrayDepth(field: IndexField, depth: number): IndexField {
 }
 
 /** Returns a copy of `bucket` with the multikey and long-key flags of `other` merged in. */
-export function mergeIndexFlags(bucket: Bucket, other: Bucket): Bucket {
+export function mergeMultikeyAndLongKeyFlags(bucket: Bucket, other: Bucket): Bucket {
   const indexes = bucket.indexes.map((index) => {
     const known = other.indexes.find(({ id }) => id === index.id) ?? index;
     const fields = index.fields.map((field, at) => {
@@ -200,7 +200,7 @@ function encodeIndex(index: Index): BsonDocument {
     state: state === "ready" ? undefined : state,
     error: index.error,
     long: index.hasLongKeys || undefined,
-    entries: isStale ? undefined : entriesVersionOf(index.key),
+    entries: isStale ? undefined : searchIndexFormatVersion(index.key),
   });
 }
 
@@ -253,7 +253,7 @@ function decodeIndex(row: BsonDocument): Index {
     isHidden: row.get("hidden") === true,
     types: row.get("types") as readonly number[] | undefined,
     others,
-    ...decodeState(row, fields.length > 0, entriesVersionOf(key)),
+    ...decodeState(row, fields.length > 0, searchIndexFormatVersion(key)),
     error: row.get("error") as string | undefined,
     hasLongKeys: row.get("long") === true,
   };
@@ -275,7 +275,11 @@ function decodeState(
 }
 
 /** Returns a copy of the index with the outcome of its build. */
-export function withBuildOutcome(index: Index, state: "ready" | "failed", error?: string): Index {
+export function withIndexBuildOutcome(
+  index: Index,
+  state: "ready" | "failed",
+  error?: string,
+): Index {
   return { ...index, state, error, isRebuilding: false, hasStaleEntries: false };
 }
 

@@ -7,8 +7,8 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { skipYieldPoints } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { BucketWriter, idKeyOf } from "./bucket-writer.ts";
-import { EXTRA_EVICTIONS_MAX, idsInInsertionOrder } from "./capped.ts";
+import { BucketWriter, documentIdKey } from "./bucket-writer.ts";
+import { EXTRA_EVICTIONS_PER_WRITE_MAX, idsInInsertionOrder } from "./capped.ts";
 import { BucketCatalog, defaultBucketSettings } from "./catalog.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
 import { cappedOrderPrefix, cappedPositionPrefix, rowRangeOfPrefix } from "./rows.ts";
@@ -47,7 +47,7 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
     const bytes = (): number => list.reduce((sum, { length }) => sum + length, 0);
     const isOver = (): boolean => list.length > (limits.max || Infinity) || bytes() > limits.size;
     const apply = (writer: BucketWriter, document: Buffer, isDelete: boolean): void => {
-      const at = list.findIndex((each) => idKeyOf(each) === idKeyOf(document));
+      const at = list.findIndex((each) => documentIdKey(each) === documentIdKey(document));
       if (at < 0) {
         writer.insert(document);
         list.push(document);
@@ -63,7 +63,7 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
       const ids = (reverse: boolean) => {
         return [...skipYieldPoints(idsInInsertionOrder(shard.tip, capped.id, reverse))];
       };
-      assert.deepEqual([ids(false), ids(true).toReversed()], [list.map(idKeyOf), ids(false)]);
+      assert.deepEqual([ids(false), ids(true).toReversed()], [list.map(documentIdKey), ids(false)]);
       assert.deepEqual(readBucketTotals(shard.tip, capped.id), {
         documents: list.length,
         bytes: bytes(),
@@ -83,7 +83,9 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
 });
 
 test("a bucket far above its limit shrinks in operations of bounded size", async () => {
-  const old = Array.from({ length: EXTRA_EVICTIONS_MAX + 10 }, (_, _id) => encodeObject({ _id }));
+  const old = Array.from({ length: EXTRA_EVICTIONS_PER_WRITE_MAX + 10 }, (_, _id) =>
+    encodeObject({ _id }),
+  );
   const { shard, capped, write } = await fixture({ size: 1e6, max: 2 }, old);
   const counts = [-1, -2].map((_id) => {
     write((writer) => writer.insert(encodeObject({ _id })));

@@ -37,7 +37,7 @@ export interface CappedLimits {
  * One operation evicts at most this many documents more than it inserts. A bucket that is far above
  * its limits, for example after they were lowered, shrinks over the following inserts.
  */
-export const EXTRA_EVICTIONS_MAX = 2_000;
+export const EXTRA_EVICTIONS_PER_WRITE_MAX = 2_000;
 const EXTRA_BYTES_MAX = 32 * 1024 * 1024;
 
 const NUMBER_BYTES = 6;
@@ -45,7 +45,7 @@ const NUMBER_BYTES = 6;
 const STEP_ROWS = 64;
 
 /** Returns the limits in a bucket's options, or undefined if the bucket is not capped. */
-export function cappedLimits(options: {
+export function parseCappedLimits(options: {
   readonly others?: BsonDocument | undefined;
 }): CappedLimits | undefined {
   const { others } = options;
@@ -121,7 +121,7 @@ export class CappedInsertionOrder {
   #stats: BucketTotals | undefined;
   #isChanged = false;
   /** The number of documents and bytes that this operation may still evict. */
-  #removals = EXTRA_EVICTIONS_MAX;
+  #removals = EXTRA_EVICTIONS_PER_WRITE_MAX;
   #removedBytes = EXTRA_BYTES_MAX;
 
   constructor(tx: Transaction, bucketId: number, limits: CappedLimits) {

@@ -9,26 +9,26 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { decodeBucket, encodeBucket, mergeIndexFlags } from "./bucket.ts";
+import { decodeBucket, encodeBucket, mergeMultikeyAndLongKeyFlags } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
-import { checkLayout, bucketAndIndexIdsOf } from "./placement-rules.ts";
+import { checkBucketShardLayout, bucketAndIndexIdsOf } from "./placement-rules.ts";
 import { bucketMovedError, placementOf } from "./placement.ts";
-import { viewForDefinitions } from "./query-views.ts";
+import { conflictViewForDefinitions } from "./query-views.ts";
 import {
-  indexBatchKey,
-  bucketKey,
+  indexBackfillBatchKey,
+  bucketDefinitionKey,
   bucketDefinitionRange,
-  indexBuildKey,
+  indexBuildPositionKey,
   documentRowPrefix,
   indexEntryPrefix,
   bucketTotalsKey,
-  nextIdKey,
+  nextCatalogIdKey,
   cappedOrderPrefix,
   cappedPositionPrefix,
   rowRangeOfPrefix,
-  readBucketKey,
-  removedEntryPrefix,
+  parseBucketDefinitionKey,
+  removedIndexEntryPrefix,
   vectorRowPrefix,
 } from "./rows.ts";
 
@@ -62,8 +62,8 @@ export class BucketCatalog {
 
   /** Returns the bucket, even if it is being removed, or undefined if it does not exist. */
   find(view: ReadView, namespaceId: number, name: string): Bucket | undefined {
-    const key = bucketKey(namespaceId, name);
-    const bytes = viewForDefinitions(view).get(key);
+    const key = bucketDefinitionKey(namespaceId, name);
+    const bytes = conflictViewForDefinitions(view).get(key);
     return bytes === undefined ? undefined : this.#decode(key, bytes);
   }
 
@@ -86,7 +86,7 @@ export class BucketCatalog {
     const bytes = asBuffer(value);
     const known = this.#cache.get(key);
     if (known !== undefined && known.bytes.equals(bytes)) return known.bucket;
-    const { namespaceId, name } = readBucketKey(key);
+    const { namespaceId, name } = parseBucketDefinitionKey(key);
     const bucket = decodeBucket(bytes, namespaceId, name);
     if (this.#cache.size >= CACHED_DEFINITIONS_MAX) this.#cache.clear();
     this.#cache.set(key, { bytes: Buffer.from(bytes), bucket });
@@ -96,20 +96,20 @@ export class BucketCatalog {
   /** Creates a bucket. The caller must ensure that the name is unused. */
   create(
     tx: Transaction,
-    place: { readonly namespaceId: number; readonly name: string; readonly uuid: Buffer },
+    identity: { readonly namespaceId: number; readonly name: string; readonly uuid: Buffer },
     settings: BucketSettings = defaultBucketSettings,
   ): Bucket {
-    checkName(place.name);
+    checkName(identity.name);
     const state = { indexes: [], isRemoved: false, hasLongIds: false };
-    const bucket = { id: allocateCatalogId(tx), ...place, settings, ...state };
+    const bucket = { id: allocateCatalogId(tx), ...identity, settings, ...state };
     this.save(tx, bucket);
     return bucket;
   }
 
   save(tx: Transaction, bucket: Bucket): void {
-    if (bucket.placement !== undefined) checkLayout(bucket, bucket.placement);
-    if (bucket.placement?.move !== undefined) checkLayout(bucket, bucket.placement.move);
-    const key = bucketKey(bucket.namespaceId, bucket.name);
+    if (bucket.placement !== undefined) checkBucketShardLayout(bucket, bucket.placement);
+    if (bucket.placement?.move !== undefined) checkBucketShardLayout(bucket, bucket.placement.move);
+    const key = bucketDefinitionKey(bucket.namespaceId, bucket.name);
     tx.checkRow?.(key);
     tx.put(key, encodeBucket(bucket));
     tx.onApplied(this.#onChanged);
@@ -120,8 +120,11 @@ export class BucketCatalog {
    * other transactions.
    */
   saveShape(tx: Transaction, bucket: Bucket): void {
-    const key = bucketKey(bucket.namespaceId, bucket.name);
-    tx.modify(key, (row) => row && encodeBucket(mergeIndexFlags(this.#decode(key, row), bucket)));
+    const key = bucketDefinitionKey(bucket.namespaceId, bucket.name);
+    tx.modify(
+      key,
+      (row) => row && encodeBucket(mergeMultikeyAndLongKeyFlags(this.#decode(key, row), bucket)),
+    );
     tx.onApplied(this.#onChanged);
   }
 
@@ -132,17 +135,17 @@ export class BucketCatalog {
     to: { readonly namespaceId: number; readonly name: string },
   ): void {
     checkName(to.name);
-    tx.checkRow?.(bucketKey(bucket.namespaceId, bucket.name));
-    tx.delete(bucketKey(bucket.namespaceId, bucket.name));
+    tx.checkRow?.(bucketDefinitionKey(bucket.namespaceId, bucket.name));
+    tx.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name));
     this.save(tx, { ...bucket, ...to });
   }
 
   /** Deletes a bucket with its documents and indexes. */
   drop(tx: Transaction, bucket: Bucket): void {
-    tx.delete(bucketKey(bucket.namespaceId, bucket.name));
+    tx.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name));
     if (readBucketTotals(tx, bucket.id).documents > 0) deleteAll(tx, documentRowPrefix(bucket.id));
     tx.delete(bucketTotalsKey(bucket.id));
-    if (bucket.placement?.move !== undefined) dropUnusedRows(tx, [bucket], []);
+    if (bucket.placement?.move !== undefined) dropRemovedBucketAndIndexRows(tx, [bucket], []);
     for (const head of [cappedOrderPrefix, cappedPositionPrefix]) deleteAll(tx, head(bucket.id));
     for (const { id } of bucket.indexes) dropIndexEntries(tx, id);
     tx.useReserve();
@@ -150,7 +153,7 @@ export class BucketCatalog {
 }
 
 /** Deletes the rows of every bucket id and index id that is used in `before` but not in `after`. */
-export function dropUnusedRows(
+export function dropRemovedBucketAndIndexRows(
   tx: Transaction,
   before: readonly Bucket[],
   after: readonly Bucket[],
@@ -173,9 +176,9 @@ export function dropIndexEntries(tx: Transaction, indexId: number): void {
 
 /** Deletes the temporary rows of an index build. */
 export function dropIndexBuildRows(tx: Transaction, indexId: number): void {
-  deleteAll(tx, removedEntryPrefix(indexId));
-  tx.delete(indexBatchKey(indexId));
-  tx.delete(indexBuildKey(indexId));
+  deleteAll(tx, removedIndexEntryPrefix(indexId));
+  tx.delete(indexBackfillBatchKey(indexId));
+  tx.delete(indexBuildPositionKey(indexId));
 }
 
 /**
@@ -190,9 +193,9 @@ function deleteAll(tx: Transaction, head: Key): void {
 
 /** Allocates an id for a bucket or an index. */
 export function allocateCatalogId(tx: Transaction): number {
-  const bytes = tx.get(nextIdKey);
+  const bytes = tx.get(nextCatalogIdKey);
   const id = bytes === undefined ? FIRST_ID : asBuffer(bytes).readUInt32LE(0);
-  tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);
+  tx.reserve(nextCatalogIdKey, 4).writeUInt32LE(id + 1, 0);
   return id;
 }
 

@@ -5,7 +5,7 @@
 import { decodeChange, encodeChange } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
 
-export interface ChangeHandover {
+export interface EncodedRecentChanges {
   /** The encoded changes, oldest first. */
   readonly rows: readonly Buffer[];
   /** The commit time of the newest change that is missing from `rows`, or -1 if none is missing. */
@@ -19,11 +19,11 @@ export function commitTimeOf(change: StoredChange): number {
 }
 
 /** Encodes the newest changes that fit in `bytesMax` and marks older changes as lost. */
-export function encodeChangeHandover(
+export function encodeRecentChanges(
   all: StoredChange[],
   lostAt: number,
   bytesMax: number,
-): ChangeHandover {
+): EncodedRecentChanges {
   const rows: Buffer[] = [];
   let bytes = 0;
   const missing = all.findLast((change) => {
@@ -35,7 +35,7 @@ export function encodeChangeHandover(
 }
 
 /** Decodes the changes from all shards and returns them oldest first. */
-export function decodeChangeHandovers(parts: readonly ChangeHandover[]): StoredChange[] {
+export function decodeRecentChanges(parts: readonly EncodedRecentChanges[]): StoredChange[] {
   const all = parts.flatMap(({ rows }) => rows.map((row) => decodeChange(0, row)));
   all.sort((a, b) => a.time - b.time);
   return all.map((change) => ({ ...change, happenedAt: change.time }));

@@ -6,7 +6,7 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { allocateCatalogId } from "./catalog.ts";
 import { ChangeLog, CHANGE_RETENTION_MS } from "./change-log.ts";
 import { encodeWatchedScope } from "./change-scope.ts";
-import { nextChangeNumber, changeNumberAt, oldestChangeNumber } from "./changes.ts";
+import { nextChangeNumber, firstChangeNumberSince, oldestChangeNumber } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
 import { watchedScopesKey } from "./rows.ts";
 
@@ -31,7 +31,7 @@ test("changes of watched scopes are retained for a day", async () => {
   await clock.advance(CHANGE_RETENTION_MS / 2);
   add({ kind: "insert", ...place, id: 2 });
   assert.deepEqual(
-    [changeNumberAt(shard.tip, began), changeNumberAt(shard.tip, began + 1)],
+    [firstChangeNumberSince(shard.tip, began), firstChangeNumberSince(shard.tip, began + 1)],
     [1, 3],
   );
   await clock.advance(CHANGE_RETENTION_MS / 2 + 1);

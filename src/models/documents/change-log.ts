@@ -29,24 +29,24 @@ import {
   encodeChange,
   lastChangeStoredAt,
   nextChangeNumber,
-  changeNumberAt,
+  firstChangeNumberSince,
   bucketsOfStoredChange,
   storedChangeTime,
-  trimChangeToFit,
+  trimChangeToWriteLimit,
 } from "./changes.ts";
 import type { ChangedBucket, StoredChange } from "./changes.ts";
-import { LastChangeTimes, assumedLastChangeTime } from "./change-times.ts";
+import { LastChangeTimes, fallbackLastChangeTime } from "./change-times.ts";
 import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes.ts";
-import { RecentChanges } from "./recent-changes.ts";
-import type { UnwatchedWrites } from "./recent-changes.ts";
+import { RecentChangeBuffer } from "./recent-changes.ts";
+import type { UnwatchedWriteCollector } from "./recent-changes.ts";
 import {
-  decodeChangeHandovers,
-  encodeChangeHandover,
+  decodeRecentChanges,
+  encodeRecentChanges,
   commitTimeOf,
   mergeChangesByTime,
 } from "./change-handover.ts";
-import type { ChangeHandover } from "./change-handover.ts";
-import { changeKey, changeLogRange, readChangeKey, watchedScopesKey } from "./rows.ts";
+import type { EncodedRecentChanges } from "./change-handover.ts";
+import { changeLogRowKey, changeLogRange, changeNumberOfRowKey, watchedScopesKey } from "./rows.ts";
 
 /**
  * The retention period of changes. They are pruned earlier if there are more than
@@ -69,18 +69,18 @@ const CONFIRM_MS = 60_000;
 interface WatchOptions {
   readonly storesRecent?: boolean;
   /** The recent changes that the other shards have handed over. */
-  readonly others?: readonly ChangeHandover[];
+  readonly others?: readonly EncodedRecentChanges[];
 }
 
 /** The point from which the history of a scope is complete. */
-export interface RetainedHistory {
+export interface ChangeHistoryStart {
   /** All changes from this number on were stored; the oldest may have been pruned. */
   readonly since: number;
   /** All changes from this time (Unix ms) onwards are available, in commit order. */
   readonly from: number;
 }
 
-interface Watched extends RetainedHistory {
+interface Watched extends ChangeHistoryStart {
   /** The time at which the watch expires, in Unix ms. */
   readonly until: number;
 }
@@ -93,7 +93,7 @@ export class ChangeLog {
    */
   isSharded: (scope: WatchedScope) => boolean = () => false;
   readonly #onDurable: () => void;
-  readonly #recent = new RecentChanges();
+  readonly #recent = new RecentChangeBuffer();
   #watched: WatchedScopes = new Map();
   /** The change times are loaded lazily, because a follower rebuilds often and never needs them. */
   #times: LastChangeTimes | undefined;
@@ -112,7 +112,7 @@ export class ChangeLog {
     this.#watched = readWatched(tip);
     this.#pending = new PendingTimes();
     this.#times = undefined;
-    this.#untracked = assumedLastChangeTime(tip, newestAt);
+    this.#untracked = fallbackLastChangeTime(tip, newestAt);
   }
 
   /** The time of the oldest change that is not durable yet. */
@@ -126,12 +126,17 @@ export class ChangeLog {
    * if `writes` has discarded its documents. The row of watched scopes is read regardless, so that
    * a prepared transaction locks it.
    */
-  storesChangesOf(tx: Transaction, place: QualifiedBucketName, writes?: UnwatchedWrites): boolean {
-    if (isWatched(this.#watched, place)) return true;
+  storesChangesOf(
+    tx: Transaction,
+    changedBucket: QualifiedBucketName,
+    writes?: UnwatchedWriteCollector,
+  ): boolean {
+    if (isWatched(this.#watched, changedBucket)) return true;
     if (tx.assume === undefined) return false;
     tx.get(watchedScopesKey);
     tx.assume(watchedScopesKey, {
-      holds: (row) => writes?.fits !== false || !row || !isWatched(decodeWatched(row), place),
+      holds: (row) =>
+        writes?.fits !== false || !row || !isWatched(decodeWatched(row), changedBucket),
     });
     return false;
   }
@@ -139,7 +144,7 @@ export class ChangeLog {
   /** Starts storing the changes of the scope, or extends an existing watch. */
   watch(tx: Transaction, scope: WatchedScope, options: WatchOptions = {}): void {
     const watched = new Map(readWatched(tx));
-    const kept = retainedHistoryOf(watched, scope) ?? this.#begin(tx, scope, options);
+    const kept = historyStartOf(watched, scope) ?? this.#begin(tx, scope, options);
     watched.set(scope, { ...kept, until: tx.now + CHANGE_RETENTION_MS });
     this.#save(tx, watched);
   }
@@ -161,7 +166,7 @@ export class ChangeLog {
    * not yet durable are appended to the change log instead, as are all later changes. It is not
    * called on shard 0.
    */
-  handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): ChangeHandover {
+  handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): EncodedRecentChanges {
     this.#timesIn(tx);
     const watched = new Map(readWatched(tx));
     const recent = this.#recent;
@@ -173,7 +178,7 @@ export class ChangeLog {
     });
     const since = this.pendingSince ?? Number.POSITIVE_INFINITY;
     const durable = [...recent.from(scope, 0)].filter((change) => commitTimeOf(change) < since);
-    const part = encodeChangeHandover(durable, hasGap ? now : recent.lostAt(scope), bytesMax);
+    const part = encodeRecentChanges(durable, hasGap ? now : recent.lostAt(scope), bytesMax);
     appendChanges(tx, recent.from(scope, since));
     this.#save(tx, watched.set(scope, { since: 0, from: 0, until: now + CONFIRM_MS }));
     const newestAt = recent.newestAt(scope);
@@ -193,14 +198,14 @@ export class ChangeLog {
   }
 
   /** Returns the start of the scope's stored history, or undefined if it is not watched. */
-  retainedHistory(scope: WatchedScope): RetainedHistory | undefined {
-    return retainedHistoryOf(this.#watched, scope);
+  retainedHistory(scope: WatchedScope): ChangeHistoryStart | undefined {
+    return historyStartOf(this.#watched, scope);
   }
 
   /** Writes changes when the transaction commits, so that they are numbered in commit order. */
   add(tx: Transaction, changed: readonly StoredChange[]): void {
     if (changed.length === 0) return;
-    const added = changed.map(trimChangeToFit);
+    const added = changed.map(trimChangeToWriteLimit);
     const bytes = added.reduce((sum, change) => sum + estimateChangeBytes(change), 0);
     tx.atCommit((own) => {
       if (own.atFinish !== undefined) return postpone(own, "change", added);
@@ -211,24 +216,33 @@ export class ChangeLog {
   }
 
   /** Records document writes to a bucket for which storesChangesOf() returned false. */
-  addUnwatched(tx: Transaction, place: ChangedBucket, writes: UnwatchedWrites): void {
+  addUnwatched(
+    tx: Transaction,
+    changedBucket: ChangedBucket,
+    writes: UnwatchedWriteCollector,
+  ): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
       if (own.atFinish)
-        return own.atFinish("unwatched writes", encodeUnwatchedWrites(place, writes));
+        return own.atFinish("unwatched writes", encodeUnwatchedWrites(changedBucket, writes));
       const { now } = own;
-      this.#timesIn(own).note(own, encodeWatchedScope(place.namespace, place.bucket));
+      this.#timesIn(own).note(
+        own,
+        encodeWatchedScope(changedBucket.namespace, changedBucket.bucket),
+      );
       this.#pending.add(own);
-      own.onApplied(() => this.#recent.addWrites(place, writes, now));
+      own.onApplied(() => this.#recent.addWrites(changedBucket, writes, now));
     }, 0);
   }
 
   /** Records a change without documents, such as a drop, whether or not its scope is watched. */
   note(tx: Transaction, change: StoredChange): void {
-    const isKept = bucketsOfChange(change).some((place) => this.storesChangesOf(tx, place));
+    const isKept = bucketsOfChange(change).some((changedBucket) =>
+      this.storesChangesOf(tx, changedBucket),
+    );
     if (isKept) this.add(tx, [change]);
     else if (tx.assume !== undefined) return tx.atCommit((own) => this.note(own, change), 0);
-    if (!isKept || !isOfOneBucket(change)) this.#noteUnwatched(tx, change);
+    if (!isKept || !affectsOneBucket(change)) this.#recordUnwatched(tx, change);
   }
 
   /**
@@ -237,11 +251,11 @@ export class ChangeLog {
    */
   readonly finishers: PreparedCommitHandlers = {
     change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
-    "unwatched change": (tx, bytes) => this.#noteUnwatched(tx, decodeChange(0, bytes)),
+    "unwatched change": (tx, bytes) => this.#recordUnwatched(tx, decodeChange(0, bytes)),
     "unwatched writes": (tx, bytes) => this.addUnwatched(tx, ...decodeUnwatchedWrites(bytes)),
   };
 
-  #noteUnwatched(tx: Transaction, change: StoredChange): void {
+  #recordUnwatched(tx: Transaction, change: StoredChange): void {
     tx.atCommit((own) => {
       if (own.atFinish !== undefined) return postpone(own, "unwatched change", [change]);
       const { now } = own;
@@ -250,7 +264,7 @@ export class ChangeLog {
         const changed = encodeWatchedScope(namespace, bucket);
         this.#timesIn(own).note(own, changed);
         own.onApplied(() => {
-          if (isOfOneBucket(change))
+          if (affectsOneBucket(change))
             this.#recent.addOther(change, now, estimateChangeBytes(change));
           // Mark a change that affects several buckets as lost. If it were later stored for one of
           // them, it would precede the recent changes of the others.
@@ -282,7 +296,7 @@ export class ChangeLog {
     for (const [row, value] of tx.range(changeLogRange.start, changeLogRange.end, {
       limit: PRUNED_MAX,
     })) {
-      const number = readChangeKey(row);
+      const number = changeNumberOfRowKey(row);
       const bytes = asBuffer(value);
       const isKept = watched.size > 0 && number + RETAINED_CHANGES_MAX >= next;
       if (number >= readBefore && isKept && storedChangeTime(bytes) + CHANGE_RETENTION_MS > now)
@@ -296,18 +310,18 @@ export class ChangeLog {
     for (const [changed, time] of prunedAt) shorten(watched, changed, time);
     if (expired.length > 0 || end !== undefined) this.#save(tx, watched);
     if (end === undefined) return false;
-    tx.deleteRange(changeLogRange.start, changeKey(end));
+    tx.deleteRange(changeLogRange.start, changeLogRowKey(end));
     tx.useReserve();
     return count === PRUNED_MAX;
   }
 
   /** Starts the history of a newly watched scope by storing its in-memory changes. */
-  #begin(tx: Transaction, scope: WatchedScope, options: WatchOptions): RetainedHistory {
+  #begin(tx: Transaction, scope: WatchedScope, options: WatchOptions): ChangeHistoryStart {
     const { storesRecent = true, others } = options;
     this.#timesIn(tx);
     const recent = this.#recent;
     const parts = [...readWatched(tx)].filter(([part]) => containsScope(scope, part));
-    const handed = decodeChangeHandovers(others ?? []);
+    const handed = decodeRecentChanges(others ?? []);
     const newestUntil = (time: number): number => {
       const last = handed.findLast((change) => commitTimeOf(change) <= time);
       return Math.max(recent.newestAt(scope, time), last?.happenedAt ?? -1);
@@ -321,7 +335,7 @@ export class ChangeLog {
     for (const { lostAt } of others ?? []) from = Math.max(from, lostAt + 1);
     for (const [, part] of parts) from = Math.max(from, part.from);
     // Resume tokens issued so far become invalid unless they are newer than all lost changes.
-    const since = Math.min(changeNumberAt(tx, from), nextChangeNumber(tx)) + 1;
+    const since = Math.min(firstChangeNumberSince(tx, from), nextChangeNumber(tx)) + 1;
     const all = mergeChangesByTime(
       recent.from(scope, from),
       handed.filter((each) => commitTimeOf(each) >= from),
@@ -404,7 +418,7 @@ function bucketsOfChange(change: StoredChange): readonly QualifiedBucketName[] {
   return change.to === undefined ? [change] : [change, change.to];
 }
 
-function isOfOneBucket(change: StoredChange): boolean {
+function affectsOneBucket(change: StoredChange): boolean {
   return change.to === undefined && change.bucket !== "";
 }
 
@@ -420,10 +434,10 @@ function isWatched(watched: WatchedScopes, { namespace, bucket }: QualifiedBucke
 }
 
 /** Returns the longest history among the watched scopes that contain `scope`. */
-function retainedHistoryOf(
+function historyStartOf(
   watched: WatchedScopes,
   scope: WatchedScope,
-): RetainedHistory | undefined {
+): ChangeHistoryStart | undefined {
   const around = enclosingScopes(scope).flatMap((each) => watched.get(each) ?? []);
   if (around.length === 0) return undefined;
   const since = Math.min(...around.map((each) => each.since));
@@ -440,7 +454,7 @@ function shorten(watched: Map<WatchedScope, Watched>, changed: WatchedScope, tim
   }
 }
 
-export function watchedScopes(view: ReadView): readonly WatchedScope[] {
+export function readWatchedScopes(view: ReadView): readonly WatchedScope[] {
   return [...readWatched(view).keys()];
 }
 
@@ -458,7 +472,7 @@ function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes {
     // Earlier versions stored no start time. Use the time of the oldest change or of the last
     // watch.
     const oldest =
-      time === undefined && view?.range(changeKey(since), changeLogRange.end, { limit: 1 });
+      time === undefined && view?.range(changeLogRowKey(since), changeLogRange.end, { limit: 1 });
     const [row] = oldest || [];
     const from = Number(
       time ?? (row ? storedChangeTime(asBuffer(row[1])) : until - CHANGE_RETENTION_MS),

@@ -14,7 +14,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { keyBytesMax } from "../../store/base-tree.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { WatchedScope } from "./change-scope.ts";
-import { nextIdKey, rowRangeOfPrefix, watchedScopesKey } from "./rows.ts";
+import { nextCatalogIdKey, rowRangeOfPrefix, watchedScopesKey } from "./rows.ts";
 
 /** The maximum number of rows. Beyond it, they are replaced by a single time for all scopes. */
 export const CHANGE_TIME_ROWS_MAX = 10_000;
@@ -26,10 +26,10 @@ const { end } = rowRangeOfPrefix(watchedScopesKey);
  * Returns the last-change time to assume for all scopes if none is stored. `newestAt` is the time
  * of the last log record.
  */
-export function assumedLastChangeTime(view: ReadView, newestAt: number): number {
+export function fallbackLastChangeTime(view: ReadView, newestAt: number): number {
   // Return -1 (never changed) if the database never had a bucket, because it has no history to
   // lose.
-  return view.get(nextIdKey) === undefined ? -1 : newestAt;
+  return view.get(nextCatalogIdKey) === undefined ? -1 : newestAt;
 }
 
 export class LastChangeTimes {

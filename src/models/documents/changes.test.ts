@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { appendChanges, changesFrom } from "./changes.ts";
+import { appendChanges, readChangesFrom } from "./changes.ts";
 
 const place = { namespace: "n", bucket: "b" };
 
@@ -18,7 +18,7 @@ test("changes are read back unchanged and numbered in order", async () => {
   const update = { kind: "update", ...place, id: 1, before, after, description } as const;
   const rename = { kind: "rename", ...place, to: { namespace: "n", bucket: "c" } } as const;
   shard.run((tx) => appendChanges(tx, [update, rename]));
-  const [first, second] = changesFrom(shard.tip, 1);
+  const [first, second] = readChangesFrom(shard.tip, 1);
   assert.deepEqual({ ...first, ...update }, first);
   assert.deepEqual([second?.number, second?.kind, second?.to], [2, "rename", rename.to]);
   await shard.close();

@@ -14,7 +14,12 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
 import type { QualifiedBucketName } from "./change-scope.ts";
-import { changeKey, changeLogRange, nextChangeKey, readChangeKey } from "./rows.ts";
+import {
+  changeLogRowKey,
+  changeLogRange,
+  nextChangeNumberKey,
+  changeNumberOfRowKey,
+} from "./rows.ts";
 
 /** The estimated size of a change, excluding its documents. */
 const CHANGE_BYTES = 200;
@@ -87,30 +92,30 @@ export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): v
   let number = nextChangeNumber(tx);
   for (const change of added) {
     const row = encodeChange(change, tx.now);
-    tx.put(changeKey(number++), row);
+    tx.put(changeLogRowKey(number++), row);
     // Allow the change of a delete to use reserved disk space, so that a change feed does not block
     // deletes on a full disk.
     if (change.kind === "delete" && change.before === undefined) tx.useReserve(row.length);
   }
-  tx.reserve(nextChangeKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
+  tx.reserve(nextChangeNumberKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
 }
 
 /**
  * Trims a change to fit the operation's write limit, so that a watch never makes a large write
  * fail. The old document is dropped first and, if that is not enough, the new document too.
  */
-export function trimChangeToFit(change: StoredChange): StoredChange {
+export function trimChangeToWriteLimit(change: StoredChange): StoredChange {
   const { before, after, description } = change;
   if (after === undefined) return change;
   // Leave room for the new document twice (its row and the change), and for a long _id, which the
   // receipt of a retryable write stores again.
-  const room = WRITTEN_BYTES_MAX - 2 * after.length - longIdBytes(after);
+  const bytesLeft = WRITTEN_BYTES_MAX - 2 * after.length - longIdBytes(after);
   const old = before?.length ?? 0;
   // The update description is never larger than the new document, so it need not be measured.
-  if (old + after.length <= room) return change;
+  if (old + after.length <= bytesLeft) return change;
   const described = description ? encodeDocument(description.updatedFields).length : 0;
-  if (old + described <= room) return change;
-  return { ...change, before: undefined, after: described <= room ? after : undefined };
+  if (old + described <= bytesLeft) return change;
+  return { ...change, before: undefined, after: described <= bytesLeft ? after : undefined };
 }
 
 /** Returns the size of the document's _id (its first field), or 0 if the _id is short. */
@@ -125,30 +130,30 @@ const NUMBER_BYTES = 6;
 
 /** Returns the number that the next change will get. */
 export function nextChangeNumber(view: ReadView): number {
-  const bytes = view.get(nextChangeKey);
+  const bytes = view.get(nextChangeNumberKey);
   return bytes === undefined ? 1 : asBuffer(bytes).readUIntLE(0, NUMBER_BYTES);
 }
 
 /** Yields the stored changes, starting at number `from`. */
-export function* changesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
-  for (const [row, value] of view.range(changeKey(from), changeLogRange.end)) {
-    yield decodeChange(readChangeKey(row), asBuffer(value));
+export function* readChangesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
+  for (const [row, value] of view.range(changeLogRowKey(from), changeLogRange.end)) {
+    yield decodeChange(changeNumberOfRowKey(row), asBuffer(value));
   }
 }
 
 /** Returns the number of the oldest stored change, or the next number if the log is empty. */
 export function oldestChangeNumber(view: ReadView): number {
   const [first] = view.range(changeLogRange.start, changeLogRange.end, { limit: 1 });
-  return first === undefined ? nextChangeNumber(view) : readChangeKey(first[0]);
+  return first === undefined ? nextChangeNumber(view) : changeNumberOfRowKey(first[0]);
 }
 
 /** Returns the number of the first change that was stored at or after `time`. */
-export function changeNumberAt(view: ReadView, time: number): number {
+export function firstChangeNumberSince(view: ReadView, time: number): number {
   let low = oldestChangeNumber(view);
   let high = nextChangeNumber(view);
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
-    const [row] = view.range(changeKey(middle), changeLogRange.end, { limit: 1 });
+    const [row] = view.range(changeLogRowKey(middle), changeLogRange.end, { limit: 1 });
     if (row !== undefined && storedChangeTime(asBuffer(row[1])) < time) low = middle + 1;
     else high = middle;
   }
@@ -157,7 +162,7 @@ export function changeNumberAt(view: ReadView, time: number): number {
 
 /** Returns the time at which the newest change was stored, or -1 if there is none. */
 export function lastChangeStoredAt(view: ReadView): number {
-  const row = view.get(changeKey(nextChangeNumber(view) - 1));
+  const row = view.get(changeLogRowKey(nextChangeNumber(view) - 1));
   return row === undefined ? -1 : storedChangeTime(asBuffer(row));
 }
 
@@ -201,8 +206,11 @@ export function encodeChange(change: StoredChange, now: number): Buffer {
   if (description !== undefined) {
     const { updatedFields, removedFields, truncatedArrays, ambiguousPaths } = description;
     const truncated = truncatedArrays.map(({ field, newSize }) => [field, newSize]);
-    const told = [updatedFields, [...removedFields], truncated];
-    fields.set("u", ambiguousPaths === undefined ? told : [...told, ambiguousPaths]);
+    const descriptionFields = [updatedFields, [...removedFields], truncated];
+    fields.set(
+      "u",
+      ambiguousPaths === undefined ? descriptionFields : [...descriptionFields, ambiguousPaths],
+    );
   }
   return encodeDocument(fields);
 }

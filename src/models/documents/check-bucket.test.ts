@@ -5,19 +5,20 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import { withIndex } from "./bucket.ts";
 import { BucketCatalog, allocateCatalogId } from "./catalog.ts";
-import { checkBucket } from "./check-bucket.ts";
-import { defineIndex } from "./define-index.ts";
+import { checkBucketIntegrity } from "./check-bucket.ts";
+import { newIndexFromDefinition } from "./define-index.ts";
 import { documentRowPrefix, indexEntryPrefix, rowRangeOfPrefix } from "./rows.ts";
 
-test("checkBucket() reports missing and extra index entries and wrong statistics", async () => {
+test("checkBucketIntegrity() reports missing and extra index entries and wrong statistics", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
   const catalog = new BucketCatalog();
   const find = () => catalog.find(shard.tip, 0, "b") ?? assert.fail();
-  const check = () => [...checkBucket(shard.tip, find())].at(-1) ?? assert.fail();
+  const check = () => [...checkBucketIntegrity(shard.tip, find())].at(-1) ?? assert.fail();
   shard.run((tx) => {
     let bucket = catalog.create(tx, { namespaceId: 0, name: "b", uuid: Buffer.alloc(16) });
     for (const name of ["a", "b"]) {
-      const index = defineIndex(bucket, { key: documentOf({ [name]: 1 }) }) ?? assert.fail();
+      const index =
+        newIndexFromDefinition(bucket, { key: documentOf({ [name]: 1 }) }) ?? assert.fail();
       bucket = withIndex(bucket, { ...index, state: "ready", id: allocateCatalogId(tx) });
     }
     catalog.save(tx, bucket);

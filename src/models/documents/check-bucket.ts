@@ -7,9 +7,9 @@ import type { Key } from "../../base/key.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { compiledBucketOf } from "./bucket-rules.ts";
-import type { CompiledIndex } from "./bucket-rules.ts";
-import { idKeyOf } from "./bucket-writer.ts";
+import { compiledRulesOfBucket } from "./bucket-rules.ts";
+import type { CompiledIndexRules } from "./bucket-rules.ts";
+import { documentIdKey } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
 import type { BucketTotals } from "./bucket-totals.ts";
@@ -40,14 +40,14 @@ export interface BucketCheckResult {
 }
 
 interface Expected {
-  readonly rules: CompiledIndex;
+  readonly rules: CompiledIndexRules;
   keys: number;
   missing: number;
 }
 
 /** Checks a bucket incrementally and yields the result as the last step. */
-export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheckResult> {
-  const rules = compiledBucketOf(bucket);
+export function* checkBucketIntegrity(view: ReadView, bucket: Bucket): Steps<BucketCheckResult> {
+  const rules = compiledRulesOfBucket(bucket);
   const expected = rules.withEntries
     .filter(({ index }) => index.state === "ready")
     .map((each): Expected => ({ rules: each, keys: 0, missing: 0 }));
@@ -61,7 +61,7 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheckR
     const document = asBuffer(value);
     bytes += document.length;
     const idKey = row.slice(ROW_PREFIX_BYTES);
-    if (idKeyOf(document) !== idKey) misplaced++;
+    if (documentIdKey(document) !== idKey) misplaced++;
     if (rules.validator && !(yield* computeYieldingIfSlow(rules.validator.matches, document)))
       invalid++;
     for (const each of expected) lookForEntries(view, each, { document, idKey });

@@ -5,7 +5,7 @@ import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
 import { defaultBucketSettings } from "./catalog.ts";
-import { defineIndex } from "./define-index.ts";
+import { newIndexFromDefinition } from "./define-index.ts";
 import type { IndexDefinition } from "./define-index.ts";
 
 const place = { id: 1, namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
@@ -13,10 +13,10 @@ const state = { settings: defaultBucketSettings, indexes: [], isRemoved: false, 
 const empty: Bucket = { ...place, ...state };
 
 function define(key: object, more: Partial<IndexDefinition> = {}, bucket = empty) {
-  return defineIndex(bucket, { key: documentOf({ ...key }), ...more });
+  return newIndexFromDefinition(bucket, { key: documentOf({ ...key }), ...more });
 }
 
-test("defineIndex() names an index after its key", () => {
+test("newIndexFromDefinition() names an index after its key", () => {
   const cases = [
     [{ a: 1 }, "a_1"],
     [{ "a.b": -1, c: "hashed" }, "a.b_-1_c_hashed"],
@@ -26,7 +26,7 @@ test("defineIndex() names an index after its key", () => {
   assert.equal(define({ _id: -1 })?.name, "_id_-1");
 });
 
-test("defineIndex() rejects the definitions that MongoDB rejects", () => {
+test("newIndexFromDefinition() rejects the definitions that MongoDB rejects", () => {
   const partialFilter = documentOf({ a: 1 });
   const cases: readonly (readonly [object, Partial<IndexDefinition>, number])[] = [
     [{}, {}, 67],
@@ -49,7 +49,7 @@ test("defineIndex() rejects the definitions that MongoDB rejects", () => {
   }
 });
 
-test("defineIndex() detects existing and conflicting indexes", () => {
+test("newIndexFromDefinition() detects existing and conflicting indexes", () => {
   const index = define({ a: 1 }, { isUnique: true });
   const bucket = withIndex(empty, { ...(index ?? assert.fail()), id: 2 });
   assert.equal(define({ a: 1 }, { isUnique: true }, bucket), undefined);

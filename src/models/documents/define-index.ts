@@ -36,7 +36,7 @@ export interface IndexDefinition {
 }
 
 const FIELDS_MAX = 32;
-export const INDEXES_MAX = 64;
+export const INDEXES_PER_BUCKET_MAX = 64;
 /** The maximum number of characters of a collation that an error message shows. */
 const SHOWN_MAX = 2_000;
 const EXPIRE_MAX = 2 ** 31 - 1;
@@ -49,7 +49,7 @@ const specialKinds: ReadonlySet<BsonValue> = new Set([
 ]);
 
 /** Returns the index to store, without an id, or undefined if an identical index exists. */
-export function defineIndex(
+export function newIndexFromDefinition(
   bucket: Bucket,
   definition: IndexDefinition,
 ): Omit<Index, "id"> | undefined {

@@ -9,7 +9,7 @@ import { readField } from "../../bson/read.ts";
 import { showValue } from "../../mql/show-value.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { namespacePaths } from "../namespaces/namespaces.ts";
-import { documentAt } from "./bucket-writer.ts";
+import { readDocumentByIdKey } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketCatalog } from "./catalog.ts";
 import { isDividedByNonIdKey, placementOf } from "./placement.ts";
@@ -30,8 +30,8 @@ export function findDuplicateIds(viewOf: (shard: number) => ReadView): Duplicate
   return bucketsDividedByNonIdKey(viewOf(0)).flatMap((bucket) => {
     const namespace = paths.get(bucket.namespaceId) ?? String(bucket.namespaceId);
     return Array.from(sharedIdKeys(bucket, viewOf), ([idKey, shards]) => {
-      const document = must(documentAt(viewOf(must(shards[0])), bucket.id, idKey));
-      return { namespace, bucket, idKey, id: showId(document), shards };
+      const document = must(readDocumentByIdKey(viewOf(must(shards[0])), bucket.id, idKey));
+      return { namespace, bucket, idKey, id: formatDocumentId(document), shards };
     });
   });
 }
@@ -40,7 +40,7 @@ export function bucketsDividedByNonIdKey(meta: ReadView): Bucket[] {
   return [...new BucketCatalog().list(meta)].filter(isDividedByNonIdKey);
 }
 
-export function showId(document: Buffer): string {
+export function formatDocumentId(document: Buffer): string {
   return showValue(readField(document, "_id") ?? null);
 }
 

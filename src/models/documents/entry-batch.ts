@@ -173,8 +173,8 @@ class RadixSort {
 
   #move(start: number, end: number): void {
     for (let at = start; at < end; at++) {
-      const place = (this.#positions[this.#digits[at] as number] as number)++;
-      this.#moved[place] = this.#offsets[at] as number;
+      const destination = (this.#positions[this.#digits[at] as number] as number)++;
+      this.#moved[destination] = this.#offsets[at] as number;
     }
   }
 

@@ -4,8 +4,8 @@ import { readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { documentAt } from "./bucket-writer.ts";
-import { indexEntryPrefix, idKeyOffset, rowRangeOfPrefix } from "./rows.ts";
+import { readDocumentByIdKey } from "./bucket-writer.ts";
+import { indexEntryPrefix, idKeyOffsetInIndexEntry, rowRangeOfPrefix } from "./rows.ts";
 
 /** The number of entries that the scan reads before it yields to other work. */
 const STEP_ROWS = 128;
@@ -21,7 +21,7 @@ export function* findDuplicates(
   { bucketId, indexId }: { readonly bucketId: number; readonly indexId: number },
 ): Steps<DuplicateKeyDocument> {
   const duplicate = (idKey: Key, isFirst: boolean): DuplicateKeyDocument => {
-    const document = documentAt(view, bucketId, idKey);
+    const document = readDocumentByIdKey(view, bucketId, idKey);
     return { id: (document && readField(document, "_id")) ?? null, isFirst };
   };
   const { start, end } = rowRangeOfPrefix(indexEntryPrefix(indexId));
@@ -31,7 +31,7 @@ export function* findDuplicates(
   let alone: Key | undefined;
   for (const [row, value] of view.range(start, end)) {
     if (++rows % STEP_ROWS === 0) yield undefined;
-    const at = idKeyOffset(row, value);
+    const at = idKeyOffsetInIndexEntry(row, value);
     const key = row.slice(0, at);
     const idKey = row.slice(at);
     if (key !== lastKey) {

@@ -31,7 +31,7 @@ import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
 import { coordinateRangeOf2dIndex } from "./search-definition.ts";
-import { createFieldsEqualTest } from "./search/same-fields.ts";
+import { createFieldsEqualPredicate } from "./search/same-fields.ts";
 
 /** Throws an error with the reason if the value is not a valid geometry. */
 type Check = (value: GeoValue) => void;
@@ -46,7 +46,7 @@ export class GeoFieldValidator {
   constructor(path: string, check: Check, partial: Filter | undefined) {
     this.#names = path.split(".");
     this.#reader = new FieldReader(this.#names);
-    this.#hasSameBytes = createFieldsEqualTest([path]);
+    this.#hasSameBytes = createFieldsEqualPredicate([path]);
     this.#check = check;
     this.#partial = partial;
   }
@@ -82,7 +82,7 @@ export class GeoFieldValidator {
       if (wasIndexed && isUnchanged(value, this.#read(before))) return;
       const reason = isError(error) ? error.message : String(error);
       const shown = showGeoValue(geoValueAt(document, bsonTypes.document, 0));
-      if (error instanceof PlaneError) {
+      if (error instanceof PlanarCoordinateError) {
         throw mqlError(error.code, `${reason} :: caused by :: ${shown}`);
       }
       throw mqlError(16755, `Can't extract geo keys: ${shown}  ${reason}`);
@@ -105,7 +105,7 @@ function isUnchanged(value: GeoValue, before: GeoValue | undefined): boolean {
   return before !== undefined && areEqual(decodeGeoValue(value), decodeGeoValue(before));
 }
 
-class PlaneError extends Error {
+class PlanarCoordinateError extends Error {
   readonly code: number;
 
   constructor(code: number, text: string) {
@@ -128,10 +128,12 @@ function checkOnSphere(value: GeoValue, budget = new ValidationBudget()): void {
     checkGeometry(value, budget);
     if (hasStrictWinding(value)) throw new Error("can't index geometry with strict winding order");
   } else if (isGeoDocument(value) || isGeoArray(value)) {
-    const place = legacyCoordinates(value);
-    if (place === undefined) throw new Error("Point must only contain numeric elements");
-    if (!isValidLngLat(place)) {
-      throw new Error(`Longitude/latitude is out of bounds, lng: ${place.x} lat: ${place.y}`);
+    const legacyPair = legacyCoordinates(value);
+    if (legacyPair === undefined) throw new Error("Point must only contain numeric elements");
+    if (!isValidLngLat(legacyPair)) {
+      throw new Error(
+        `Longitude/latitude is out of bounds, lng: ${legacyPair.x} lat: ${legacyPair.y}`,
+      );
     }
   } else throw new Error(`geo element must be an array or object: ${showGeoValue(value)}`);
 }
@@ -143,11 +145,14 @@ function checkOnPlane(value: BsonValue, { min, max }: CoordinateRange): void {
     for (const each of value) checkOnPlane(each, { min, max });
     return;
   }
-  if (parts.length < 2) throw new PlaneError(13068, "geo field only has 1 element");
-  const place = legacyCoordinates(value);
-  if (place === undefined) {
-    throw new PlaneError(16804, "location object expected, location array not in correct format");
+  if (parts.length < 2) throw new PlanarCoordinateError(13068, "geo field only has 1 element");
+  const legacyPair = legacyCoordinates(value);
+  if (legacyPair === undefined) {
+    throw new PlanarCoordinateError(
+      16804,
+      "location object expected, location array not in correct format",
+    );
   }
-  if ([place.x, place.y].every((each) => each >= min && each <= max)) return;
-  throw new PlaneError(13027, `point not in interval of [ ${min}, ${max} ]`);
+  if ([legacyPair.x, legacyPair.y].every((each) => each >= min && each <= max)) return;
+  throw new PlanarCoordinateError(13027, `point not in interval of [ ${min}, ${max} ]`);
 }

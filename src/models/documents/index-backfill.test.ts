@@ -4,8 +4,8 @@ import { documentsDatabase, numberedDocuments } from "../../../test/support/docu
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { until } from "../../../test/support/until.ts";
-import { lastIdReadByBatch } from "./index-backfill.ts";
-import { indexBuildPosition } from "./rebuilt-index.ts";
+import { lastIdKeyReadByBackfill } from "./index-backfill.ts";
+import { readIndexBuildPosition } from "./rebuilt-index.ts";
 
 test("a batch does not add the entries of documents that changed after it read them", async () => {
   const database = await documentsDatabase(new TickingClock());
@@ -15,8 +15,8 @@ test("a batch does not add the entries of documents that changed after it read t
   const isAhead = (): boolean => {
     const [index] = documents.listIndexes(session.context, "b");
     const view = session.view();
-    const reached = index && indexBuildPosition(view, index);
-    return reached !== undefined && (lastIdReadByBatch(view, index?.id ?? 0) ?? "") > reached;
+    const reached = index && readIndexBuildPosition(view, index);
+    return reached !== undefined && (lastIdKeyReadByBackfill(view, index?.id ?? 0) ?? "") > reached;
   };
   await until(isAhead, { everyTurn: true });
   await remove({ _id: { $lt: 200, $mod: [3, 0] } });

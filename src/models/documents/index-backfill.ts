@@ -17,18 +17,18 @@ import { keyToBytes, encodeKeyU32 } from "../../base/key.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { idKeyOf } from "./bucket-writer.ts";
+import { documentIdKey } from "./bucket-writer.ts";
 import type { BucketWriter } from "./bucket-writer.ts";
 import { IndexEntryBatch } from "./entry-batch.ts";
 import type { BatchedIndexEntry } from "./entry-batch.ts";
 import {
-  indexBatchKey,
+  indexBackfillBatchKey,
   documentRowPrefix,
   indexEntryPrefix,
   encodeIndexEntryValue,
   ROW_PREFIX_BYTES,
   rowRangeOfPrefix,
-  removedEntryPrefix,
+  removedIndexEntryPrefix,
 } from "./rows.ts";
 
 /**
@@ -77,11 +77,11 @@ export class IndexBackfillBatch {
   #stored: Buffer | undefined;
 
   /** `before` is the previous batch that this process completed, if any. */
-  constructor(place: IndexBackfillPosition, before?: IndexBackfillBatch) {
+  constructor(position: IndexBackfillPosition, before?: IndexBackfillBatch) {
     this.#readsMax = before === undefined ? 1 : before.#readsMax * GROWTH;
-    this.#position = place;
-    this.#entries = new IndexEntryBatch(indexEntryPrefix(place.indexId));
-    this.#lastRead = place.reached;
+    this.#position = position;
+    this.#entries = new IndexEntryBatch(indexEntryPrefix(position.indexId));
+    this.#lastRead = position.reached;
   }
 
   /** The id key of the batch's last document, or undefined if it reached the end of the bucket. */
@@ -100,7 +100,7 @@ export class IndexBackfillBatch {
 
   /** Returns whether `view` contains all operations of the batch so far. */
   isCurrent(view: ReadView, reached: Key | undefined): boolean {
-    const row = view.get(indexBatchKey(this.#position.indexId));
+    const row = view.get(indexBackfillBatchKey(this.#position.indexId));
     if (row === undefined || reached !== this.#position.reached) return false;
     return this.#stored?.equals(row) === true;
   }
@@ -113,7 +113,7 @@ export class IndexBackfillBatch {
     this.#isWriting = !this.#isReading && this.#sort(slice);
     this.#isDone = this.#isWriting && this.#write(tx);
     this.#stored = keyToBytes(encodeKeyU32(++this.#operations) + (this.#lastRead ?? ""));
-    tx.put(indexBatchKey(this.#position.indexId), this.#stored);
+    tx.put(indexBackfillBatchKey(this.#position.indexId), this.#stored);
   }
 
   #read(tx: Transaction, { writer, isOver, bytesMax }: IndexBackfillTimeSlice): void {
@@ -122,7 +122,7 @@ export class IndexBackfillBatch {
     const start = this.#lastRead === undefined ? head : `${head}${this.#lastRead}\0`;
     const keysOf = writer.keysToAdd(indexId);
     const add = (document: Buffer): void => {
-      const idKey = idKeyOf(document);
+      const idKey = documentIdKey(document);
       for (const key of keysOf(document)) this.#entries.add(key, idKey);
     };
     let count = 0;
@@ -183,7 +183,7 @@ export class IndexBackfillBatch {
     const first = entries[0];
     const last = entries.at(-1);
     if (first === undefined || last === undefined) return entries;
-    const head = removedEntryPrefix(this.#position.indexId);
+    const head = removedIndexEntryPrefix(this.#position.indexId);
     const rowOf = ({ row }: BatchedIndexEntry): Key => head + row.slice(ROW_PREFIX_BYTES);
     const [some] = view.range(rowOf(first), `${rowOf(last)}\0`, { limit: 1 });
     return some === undefined ? entries : entries.filter((each) => !view.get(rowOf(each)));
@@ -191,7 +191,7 @@ export class IndexBackfillBatch {
 }
 
 /** Returns the last id key that the running batch has read, or undefined if there is none. */
-export function lastIdReadByBatch(view: ReadView, indexId: number): Key | undefined {
-  const row = view.get(indexBatchKey(indexId));
+export function lastIdKeyReadByBackfill(view: ReadView, indexId: number): Key | undefined {
+  const row = view.get(indexBackfillBatchKey(indexId));
   return (row && asBuffer(row).toString("latin1", COUNTER_BYTES)) || undefined;
 }

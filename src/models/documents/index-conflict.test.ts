@@ -5,7 +5,7 @@ import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
 import { defaultBucketSettings } from "./catalog.ts";
-import { defineIndex } from "./define-index.ts";
+import { newIndexFromDefinition } from "./define-index.ts";
 import type { IndexDefinition } from "./define-index.ts";
 
 const empty: Bucket = {
@@ -26,7 +26,7 @@ interface Asked extends Omit<IndexDefinition, "key"> {
 /** Returns the outcome of requesting the second index when the first one exists. */
 function conflict(first: Asked, second: Asked): string {
   const define = (bucket: Bucket, { key, ...more }: Asked) => {
-    return defineIndex(bucket, { ...more, key: documentOf(key) });
+    return newIndexFromDefinition(bucket, { ...more, key: documentOf(key) });
   };
   const index = define(empty, first) ?? assert.fail();
   const bucket = withIndex(empty, { ...index, id: 2, state: "ready" });
@@ -76,6 +76,6 @@ const cases: readonly (readonly [first: Asked, second: Asked, answer: RegExp])[]
   ],
 ];
 
-test("defineIndex() reports why an index conflicts", () => {
+test("newIndexFromDefinition() reports why an index conflicts", () => {
   for (const [first, second, answer] of cases) assert.match(conflict(first, second), answer);
 });

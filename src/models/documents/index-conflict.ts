@@ -79,8 +79,8 @@ function hasSameOptions(a: NewIndex, b: NewIndex): boolean {
   return comparedOptions.every((name) => areEqual(a.others?.get(name), b.others?.get(name)));
 }
 
-function formatBothIndexes(asked: NewIndex, there: NewIndex): string {
-  return `Requested index: ${formatIndex(asked)}, existing index: ${formatIndex(there)}`;
+function formatBothIndexes(requestedIndex: NewIndex, there: NewIndex): string {
+  return `Requested index: ${formatIndex(requestedIndex)}, existing index: ${formatIndex(there)}`;
 }
 
 /** Formats an index with all its options, in MongoDB's order. */

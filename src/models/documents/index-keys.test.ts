@@ -5,13 +5,13 @@ import { missingValueKey, encodeOrderedKey } from "../../bson/ordered-key.ts";
 import { undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
-import { CompiledIndex } from "./bucket-rules.ts";
+import { CompiledIndexRules } from "./bucket-rules.ts";
 import { indexFieldsOf } from "./bucket.ts";
 import type { Index } from "./bucket.ts";
 
-function rulesOf(key: object, more: Partial<Index> = {}): CompiledIndex {
+function rulesOf(key: object, more: Partial<Index> = {}): CompiledIndexRules {
   const given = documentOf({ ...key });
-  return new CompiledIndex({
+  return new CompiledIndexRules({
     id: 1,
     name: "i",
     key: given,

@@ -18,10 +18,10 @@ import { bsonTypes, typeNameOfCode, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
-import { INDEX_KEY_BYTES_MAX, shortenKey } from "./rows.ts";
+import { INDEX_KEY_BYTES_MAX, truncateKeyWithHash } from "./rows.ts";
 
 /** Converts a string to the form that an index with a collation stores. */
-export type FoldText = (text: string) => string;
+export type CollationKeyFunction = (text: string) => string;
 
 /** An indexed path, split into its components. */
 interface Path {
@@ -68,9 +68,9 @@ const emptyArrayKey = encodeOrderedKey(undefinedValue);
 export class IndexKeyExtractor {
   readonly #index: Index;
   readonly #paths: readonly Path[];
-  readonly #foldText: FoldText | undefined;
+  readonly #foldText: CollationKeyFunction | undefined;
 
-  constructor(index: Index, foldText?: FoldText) {
+  constructor(index: Index, foldText?: CollationKeyFunction) {
     this.#index = index;
     this.#foldText = foldText;
     this.#paths = index.fields.map(({ path, isDescending }) => ({
@@ -87,56 +87,56 @@ export class IndexKeyExtractor {
 
   /** Returns the document's keys. Throws on parallel arrays or a type that the index rejects. */
   keysOf(document: Buffer): DocumentIndexKeys {
-    const places = this.#positionsIn(document);
-    const isMissing = places.every(({ value }) => value === undefined);
-    if (!places.some(({ isAtArray }) => isAtArray)) {
-      const key = this.#join(places);
+    const pathPositions = this.#positionsIn(document);
+    const isMissing = pathPositions.every(({ value }) => value === undefined);
+    if (!pathPositions.some(({ isAtArray }) => isAtArray)) {
+      const key = this.#join(pathPositions);
       return {
-        keys: [shortenKey(key, INDEX_KEY_BYTES_MAX)],
-        multikey: places.some(isInArray) ? places.map(this.#depthInArray) : undefined,
+        keys: [truncateKeyWithHash(key, INDEX_KEY_BYTES_MAX)],
+        multikey: pathPositions.some(isInArray) ? pathPositions.map(this.#depthInArray) : undefined,
         hasLongKeys: key.length > INDEX_KEY_BYTES_MAX,
         isMissing,
       };
     }
     const found = new Set<Key>();
     let hasLongKeys = false;
-    const multikey = places.map(this.#depthInArray);
-    this.#expand(places, multikey, (key, from) => {
+    const multikey = pathPositions.map(this.#depthInArray);
+    this.#expand(pathPositions, multikey, (key, from) => {
       // Skip an array element that has none of the fields of a sparse index, as MongoDB does.
       if (this.#index.isSparse && from.every(({ value }) => value === undefined)) return;
       hasLongKeys ||= key.length > INDEX_KEY_BYTES_MAX;
-      found.add(shortenKey(key, INDEX_KEY_BYTES_MAX));
+      found.add(truncateKeyWithHash(key, INDEX_KEY_BYTES_MAX));
     });
     return { keys: [...found], multikey, hasLongKeys, isMissing };
   }
 
-  readonly #depthInArray = (place: PathPosition, at: number): number => {
-    return isInArray(place) ? (this.#paths[at] as Path).names.length : 0;
+  readonly #depthInArray = (pathPosition: PathPosition, at: number): number => {
+    return isInArray(pathPosition) ? (this.#paths[at] as Path).names.length : 0;
   };
 
   /** Returns the field values that produced `key`, for use in error messages. */
   valuesOf(document: Buffer, key: Key): readonly (BsonValue | undefined)[] {
-    const places = this.#positionsIn(document);
-    let found = places;
-    this.#expand(places, [], (each, from) => {
-      if (shortenKey(each, INDEX_KEY_BYTES_MAX) === key) found = [...from];
+    const pathPositions = this.#positionsIn(document);
+    let found = pathPositions;
+    this.#expand(pathPositions, [], (each, from) => {
+      if (truncateKeyWithHash(each, INDEX_KEY_BYTES_MAX) === key) found = [...from];
     });
     return found.map(({ value }) => value && readValue(value));
   }
 
   /** Calls `add` for each element of the array that the fields have reached, recursively. */
   #expand(
-    places: readonly PathPosition[],
+    pathPositions: readonly PathPosition[],
     multikey: number[],
     add: (key: Key, from: readonly PathPosition[]) => void,
   ): void {
-    const first = places.findIndex(({ isAtArray }) => isAtArray);
+    const first = pathPositions.findIndex(({ isAtArray }) => isAtArray);
     if (first < 0) {
-      add(this.#join(places), places);
+      add(this.#join(pathPositions), pathPositions);
       return;
     }
-    const array = places[first]?.value as RawValue;
-    places.forEach(({ isAtArray, value, depth }, at) => {
+    const array = pathPositions[first]?.value as RawValue;
+    pathPositions.forEach(({ isAtArray, value, depth }, at) => {
       if (!isAtArray) return;
       multikey[at] = Math.max(multikey[at] ?? 0, depth);
       if (value?.at !== array.at) throw this.#parallel(first, at);
@@ -146,12 +146,14 @@ export class IndexKeyExtractor {
     while (elements.next()) {
       isEmpty = false;
       const element = elements.toRawValue();
-      const next = places.map((place, at) => {
-        return place.isAtArray ? enter(this.#paths[at] as Path, place, element) : place;
+      const next = pathPositions.map((pathPosition, at) => {
+        return pathPosition.isAtArray
+          ? enter(this.#paths[at] as Path, pathPosition, element)
+          : pathPosition;
       });
       this.#expand(next, multikey, add);
     }
-    if (isEmpty) add(this.#join(places), places);
+    if (isEmpty) add(this.#join(pathPositions), pathPositions);
   }
 
   #parallel(first: number, second: number): Error {
@@ -159,10 +161,10 @@ export class IndexKeyExtractor {
     return mqlError("CannotIndexParallelArrays", `cannot index parallel arrays ${names.join(" ")}`);
   }
 
-  #join(places: readonly PathPosition[]): Key {
+  #join(pathPositions: readonly PathPosition[]): Key {
     let key = "";
-    for (let at = 0; at < places.length; at++) {
-      const part = this.#keyAt(places[at] as PathPosition, at);
+    for (let at = 0; at < pathPositions.length; at++) {
+      const part = this.#keyAt(pathPositions[at] as PathPosition, at);
       key += this.#paths[at]?.isDescending === true ? toDescendingKey(part) : part;
     }
     return key;
@@ -197,8 +199,8 @@ export class IndexKeyExtractor {
   }
 }
 
-function isInArray(place: PathPosition): boolean {
-  return place.isInArray === true;
+function isInArray(pathPosition: PathPosition): boolean {
+  return pathPosition.isInArray === true;
 }
 
 /** Follows a path from a document until it ends, is missing, or meets an array. */
@@ -233,11 +235,11 @@ function followArray(path: Path, array: RawValue, depth: number): PathPosition {
   if (name !== undefined && isIndex(name)) {
     const element = findElement(array.bytes, array.at, name);
     if (element !== undefined && !haveField(array, name)) {
-      const place =
+      const pathPosition =
         element.type === bsonTypes.array
           ? followArray(path, element.toRawValue(), depth + 1)
           : enter(path, { value: array, depth: depth + 1, isAtArray: true }, element.toRawValue());
-      return { ...place, isInArray: true };
+      return { ...pathPosition, isInArray: true };
     }
   }
   return { value: array, depth, isAtArray: true };

@@ -11,14 +11,14 @@ type Written = Readonly<Record<"before" | "after", Buffer | undefined>>;
  * Returns whether the bucket may leave shard 0. Views have no documents, capped buckets need a
  * single insertion order, and $out fills its temporary bucket on shard 0.
  */
-export function isMovable({ settings: { others } }: Bucket): boolean {
+export function canBucketChangeShards({ settings: { others } }: Bucket): boolean {
   return !others?.has("viewOn") && others?.get("capped") !== true && others?.get("temp") !== true;
 }
 
 /** Throws unless the bucket can have this layout. */
-export function checkLayout(bucket: Bucket, layout: BucketShardLayout): void {
+export function checkBucketShardLayout(bucket: Bucket, layout: BucketShardLayout): void {
   const { name, indexes } = bucket;
-  if (!isMovable(bucket)) {
+  if (!canBucketChangeShards(bucket)) {
     const text = `Bucket '${name}' is a view or capped, so it must stay whole on shard 0`;
     throw mqlError("InvalidOptions", text);
   }
@@ -35,7 +35,7 @@ export function checkLayout(bucket: Bucket, layout: BucketShardLayout): void {
  * Throws unless `shard` may write the document. If the document belongs on another shard, the error
  * names that shard in `details.owner`.
  */
-export function checkOwningShard(bucket: Bucket, shard: number, written: Written): void {
+export function checkShardOwnsDocument(bucket: Bucket, shard: number, written: Written): void {
   const placement = placementOf(bucket);
   const { before, after } = written;
   const { shards, move } = placement;
@@ -57,8 +57,8 @@ export function checkOwningShard(bucket: Bucket, shard: number, written: Written
 /** Returns all bucket ids and index ids under which the bucket may have rows. */
 export function bucketAndIndexIdsOf({ id, indexes, placement }: Bucket): readonly number[] {
   const move = placement?.move;
-  const ofCopy = move ? [move.id, ...move.indexIds.map((_, at) => move.id + 1 + at)] : [];
-  return [id, ...indexes.map((index) => index.id), ...ofCopy];
+  const copyIds = move ? [move.id, ...move.indexIds.map((_, at) => move.id + 1 + at)] : [];
+  return [id, ...indexes.map((index) => index.id), ...copyIds];
 }
 
 /**

@@ -22,7 +22,7 @@ export interface BucketShardLayout {
 /**
  * The phase of a move. In "held", new calls wait. In "fenced", all document writes are rejected.
  */
-export type MovePhase = "copying" | "held" | "fenced";
+export type BucketMovePhase = "copying" | "held" | "fenced";
 
 /**
  * A move in progress. It copies the documents under a new bucket id, and the copy is invisible
@@ -36,7 +36,7 @@ export interface BucketMove extends BucketShardLayout {
   readonly id: number;
   /** The ids of the bucket's indexes when the move began. */
   readonly indexIds: readonly number[];
-  readonly phase: MovePhase;
+  readonly phase: BucketMovePhase;
 }
 
 export interface BucketPlacement extends BucketShardLayout {

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes.ts";
-import { UnwatchedWrites } from "./recent-changes.ts";
+import { UnwatchedWriteCollector } from "./recent-changes.ts";
 
 test("prepared writes are decoded in order, or marked as exceeding the limit", () => {
   const place = { namespace: "shop", bucket: "orders", uuid: Buffer.alloc(16, 7) };
   const first = encodeObject({ _id: 1 });
   const second = encodeObject({ _id: 1, n: 2 });
-  const writes = new UnwatchedWrites();
+  const writes = new UnwatchedWriteCollector();
   writes.add({ kind: "insert", before: undefined, after: first });
   writes.add({ kind: "update", before: first, after: second });
   writes.add({ kind: "delete", before: second, after: undefined });

@@ -7,7 +7,7 @@ import { bsonDocumentFromFields } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
 import type { ChangedBucket } from "./changes.ts";
-import { UnwatchedWrites } from "./recent-changes.ts";
+import { UnwatchedWriteCollector } from "./recent-changes.ts";
 
 interface Head extends Omit<ChangedBucket, "uuid"> {
   readonly uuid?: string;
@@ -19,15 +19,15 @@ interface Head extends Omit<ChangedBucket, "uuid"> {
 const none = encodeDocument(new Map());
 
 export function encodeUnwatchedWrites(
-  place: ChangedBucket,
-  { fits, written }: UnwatchedWrites,
+  changedBucket: ChangedBucket,
+  { fits, written }: UnwatchedWriteCollector,
 ): Buffer {
-  const { namespace, bucket } = place;
+  const { namespace, bucket } = changedBucket;
   const kinds = fits ? written.map(({ kind }) => kind).join() : undefined;
   const head = bsonDocumentFromFields({
     namespace,
     bucket,
-    uuid: place.uuid?.toString("hex"),
+    uuid: changedBucket.uuid?.toString("hex"),
     kinds,
   });
   const parts = [encodeDocument(head)];
@@ -35,7 +35,7 @@ export function encodeUnwatchedWrites(
   return Buffer.concat(parts);
 }
 
-export function decodeUnwatchedWrites(bytes: Buffer): [ChangedBucket, UnwatchedWrites] {
+export function decodeUnwatchedWrites(bytes: Buffer): [ChangedBucket, UnwatchedWriteCollector] {
   let at = bytes.readInt32LE();
   const head = Object.fromEntries(readDocument(bytes.subarray(0, at))) as unknown as Head;
   const next = (): Buffer | undefined => {
@@ -44,7 +44,7 @@ export function decodeUnwatchedWrites(bytes: Buffer): [ChangedBucket, UnwatchedW
     return length === none.length ? undefined : bytes.subarray(at - length, at);
   };
   const { namespace, bucket, kinds } = head;
-  const writes = new UnwatchedWrites();
+  const writes = new UnwatchedWriteCollector();
   if (kinds === undefined) writes.count = Infinity;
   for (const kind of kinds?.split(",") ?? []) {
     writes.add({ kind: kind as WrittenDocument["kind"], before: next(), after: next() });

@@ -23,11 +23,11 @@ import {
   documentRowPrefix,
   indexEntryPrefix,
   ROW_PREFIX_BYTES,
-  idKeyOffset,
+  idKeyOffsetInIndexEntry,
   rowRangeOfPrefix,
 } from "./rows.ts";
 
-export interface FilteredRead {
+export interface FilteredBucketQuery {
   readonly bucketId: number;
   /** The filter, or undefined if all documents match. */
   readonly filter: Filter | undefined;
@@ -38,7 +38,10 @@ export interface FilteredRead {
 const entryKind = indexEntryPrefix(0).slice(0, 2);
 
 /** Returns a view for finding the documents that match a filter. It works with any plan. */
-export function viewForFilter(view: ConflictCheckedView, read: FilteredRead): ReadView {
+export function conflictViewForFilter(
+  view: ConflictCheckedView,
+  read: FilteredBucketQuery,
+): ReadView {
   if (view.forQuery === undefined) return view;
   const { bucketId, filter, isCount = false } = read;
   const head = documentRowPrefix(bucketId);
@@ -59,7 +62,7 @@ export function viewForFilter(view: ConflictCheckedView, read: FilteredRead): Re
 /** Returns the id key in an index entry, or undefined if `key` is not an entry in either state. */
 function idKeyInEntry(key: Key, { before, after }: ReadAndCommitViews): Key | undefined {
   const value = key.startsWith(entryKind) ? (after.get(key) ?? before.get(key)) : undefined;
-  return value && key.slice(idKeyOffset(key, value));
+  return value && key.slice(idKeyOffsetInIndexEntry(key, value));
 }
 
 /**
@@ -97,7 +100,7 @@ function cheapPart(node: FilterNode): FilterNode {
  * Returns a view for reading a bucket's document count. The same row stores the total size, whose
  * changes are not conflicts.
  */
-export function viewForCount(view: ConflictCheckedView, bucketId: number): ReadView {
+export function conflictViewForCount(view: ConflictCheckedView, bucketId: number): ReadView {
   const affects = (_: Key, { before, after }: ReadAndCommitViews): boolean => {
     return (
       readBucketTotals(before, bucketId).documents !== readBucketTotals(after, bucketId).documents
@@ -113,17 +116,20 @@ export function viewForCount(view: ConflictCheckedView, bucketId: number): ReadV
 const definitionQuery: TrackedQuery = {
   guidesPlans: true,
   affects(key, { before, after }) {
-    return !isSameDefinition(before.get(key), after.get(key));
+    return !isSameBucketDefinition(before.get(key), after.get(key));
   },
 };
 
 /** Returns a view for reading bucket definitions. */
-export function viewForDefinitions(view: ConflictCheckedView): ReadView {
+export function conflictViewForDefinitions(view: ConflictCheckedView): ReadView {
   return view.forQuery?.(definitionQuery) ?? view;
 }
 
 /** Returns whether two stored definitions are equal apart from multikey and long-key flags. */
-export function isSameDefinition(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+export function isSameBucketDefinition(
+  a: Uint8Array | undefined,
+  b: Uint8Array | undefined,
+): boolean {
   return sameBytes(withoutShape(a), withoutShape(b));
 }
 

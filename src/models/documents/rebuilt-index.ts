@@ -13,10 +13,14 @@ import { withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { dropIndexEntries } from "./catalog.ts";
 import type { BucketCatalog } from "./catalog.ts";
-import { indexBuildKey, UNIQUE_CHECK_MARKER } from "./rows.ts";
+import { indexBuildPositionKey, UNIQUE_CHECK_POSITION_PREFIX } from "./rows.ts";
 
 /** Deletes the stale entries of a bucket's indexes, whose builds then start from the beginning. */
-export function dropStaleEntries(tx: Transaction, catalog: BucketCatalog, bucket: Bucket): void {
+export function dropStaleIndexEntries(
+  tx: Transaction,
+  catalog: BucketCatalog,
+  bucket: Bucket,
+): void {
   let now = bucket;
   for (const index of bucket.indexes) {
     if (index.hasStaleEntries !== true) continue;
@@ -32,20 +36,20 @@ export function isIncompleteUniqueIndex(view: Pick<ReadView, "get">, index: Inde
   if (!index.isUnique && !index.preparesUnique) return false;
   return (
     index.hasStaleEntries === true ||
-    indexBuildPosition(view, index)?.startsWith(UNIQUE_CHECK_MARKER) !== true
+    readIndexBuildPosition(view, index)?.startsWith(UNIQUE_CHECK_POSITION_PREFIX) !== true
   );
 }
 
 /** Whether a rebuild has found that a unique index has documents with the same key. */
-export function hasDuplicates({ state, isUnique, error }: Index): boolean {
+export function rebuildFoundDuplicateKeys({ state, isUnique, error }: Index): boolean {
   return state === "ready" && isUnique && error !== undefined;
 }
 
 /** Returns the stored position of an index build, or undefined if it has made no progress. */
-export function indexBuildPosition(
+export function readIndexBuildPosition(
   view: Pick<ReadView, "get">,
   { id }: Pick<Index, "id">,
 ): string | undefined {
-  const stored = view.get(indexBuildKey(id));
+  const stored = view.get(indexBuildPositionKey(id));
   return stored && asBuffer(stored).toString("latin1");
 }

@@ -4,12 +4,12 @@ import { hasMongoCode } from "../../../test/support/documents-database.ts";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import {
-  dropReceipts,
+  dropSessionReceipts,
   findInsertReceipts,
-  findReceipt,
-  hasReceipts,
-  pruneReceipts,
-  putReceiptDocument,
+  findWriteReceipt,
+  hasRetryableWriteReceipts,
+  pruneExpiredReceipts,
+  putReceiptReplyDocument,
   putInsertReceipt,
   putWriteReceipt,
   RECEIPT_RETENTION_MS,
@@ -25,12 +25,12 @@ test("a receipt returns the outcome to a retry with the same command number", as
   const answer = encodeObject({ a: 1 });
   for (const given of [undefined, null, answer]) {
     shard.run((tx) => putWriteReceipt(tx, name, { kind: "update", of, answer: given }));
-    const found = findReceipt(shard.tip, name);
+    const found = findWriteReceipt(shard.tip, name);
     assert.deepEqual(found, { kind: "update", count: 1, id: "ann", answer: given });
   }
-  assert.equal(findReceipt(shard.tip, { ...name, number: 6n }), undefined);
-  assert.equal(findReceipt(shard.tip, { ...name, statement: 1 }), undefined);
-  assert.throws(() => findReceipt(shard.tip, { ...name, number: 4n }), hasMongoCode(225));
+  assert.equal(findWriteReceipt(shard.tip, { ...name, number: 6n }), undefined);
+  assert.equal(findWriteReceipt(shard.tip, { ...name, statement: 1 }), undefined);
+  assert.throws(() => findWriteReceipt(shard.tip, { ...name, number: 4n }), hasMongoCode(225));
   await shard.close();
 });
 
@@ -42,9 +42,9 @@ test("a reply document that does not fit in the operation is stored in a separat
     return putWriteReceipt(tx, name, { kind: "delete", of, answer });
   });
   assert.equal(isWhole, false);
-  assert.throws(() => findReceipt(shard.tip, name), hasMongoCode(217));
-  shard.run((tx) => putReceiptDocument(tx, name, answer));
-  assert.ok(findReceipt(shard.tip, name)?.answer?.equals(answer));
+  assert.throws(() => findWriteReceipt(shard.tip, name), hasMongoCode(217));
+  shard.run((tx) => putReceiptReplyDocument(tx, name, answer));
+  assert.ok(findWriteReceipt(shard.tip, name)?.answer?.equals(answer));
   await shard.close();
 });
 
@@ -77,15 +77,15 @@ test("receipts are deleted with their session or after half an hour", async () =
       }
     });
   put("s", 3);
-  shard.run((tx) => dropReceipts(tx, session));
-  assert.equal(hasReceipts(shard.tip), false);
+  shard.run((tx) => dropSessionReceipts(tx, session));
+  assert.equal(hasRetryableWriteReceipts(shard.tip), false);
   put("s", 1_500);
   await clock.advance(RECEIPT_RETENTION_MS + 1);
   put("t", 1);
-  const next = shard.run((tx) => pruneReceipts(tx));
+  const next = shard.run((tx) => pruneExpiredReceipts(tx));
   assert.ok(next !== undefined);
   assert.equal(
-    shard.run((tx) => pruneReceipts(tx, next)),
+    shard.run((tx) => pruneExpiredReceipts(tx, next)),
     undefined,
   );
   assert.equal([...shard.tip.range("", undefined)].length, 1);

@@ -30,7 +30,7 @@ import { rowRangeOfPrefix, receiptRowPrefix } from "./rows.ts";
 /** How long a client may wait before it sends a write again. */
 export const RECEIPT_RETENTION_MS = 30 * 60 * 1000;
 const SESSION_BYTES = 16;
-/** The maximum number of rows that pruneReceipts() examines in one operation. */
+/** The maximum number of rows that pruneExpiredReceipts() examines in one operation. */
 const PRUNED_MAX = 1_000;
 const PRUNED_BYTES = 1024 * 1024;
 
@@ -60,7 +60,7 @@ export function receiptSessionKey(id: string): Key {
   return joinKey(receiptRowPrefix, sha256(id).slice(0, SESSION_BYTES));
 }
 
-export interface RetryableWriteRecord {
+export interface RetryableWriteReceipt {
   readonly kind: (typeof receiptKinds)[number];
   /** The number of inserted documents, one per statement. It is 1 for other kinds of writes. */
   readonly count: number;
@@ -92,14 +92,14 @@ export function putInsertReceipt(
 
 /** A write to one document. `of` is any version of that document and supplies the _id. */
 export interface WriteReceiptInput {
-  readonly kind: Exclude<RetryableWriteRecord["kind"], "insert">;
+  readonly kind: Exclude<RetryableWriteReceipt["kind"], "insert">;
   readonly of: Buffer;
-  readonly answer?: RetryableWriteRecord["answer"];
+  readonly answer?: RetryableWriteReceipt["answer"];
 }
 
 /**
  * Writes the receipt of an update, upsert or delete. Returns false if the reply's document did not
- * fit, in which case the caller must store it with putReceiptDocument().
+ * fit, in which case the caller must store it with putReceiptReplyDocument().
  */
 export function putWriteReceipt(
   tx: Transaction,
@@ -143,7 +143,7 @@ function put(tx: Transaction, name: RetryableWriteId, { kind, of, answer }: Rece
   if (kind === "delete") tx.useReserve(FURTHER_BYTES + length);
 }
 
-export function putReceiptDocument(
+export function putReceiptReplyDocument(
   tx: Transaction,
   name: RetryableWriteId,
   document: Buffer,
@@ -162,10 +162,10 @@ function writeHead(row: Buffer, now: number, number: bigint): void {
  * Returns the receipt of a statement, or undefined if it has not been applied. Throws if the
  * session has since run a newer command.
  */
-export function findReceipt(
+export function findWriteReceipt(
   view: ReadView,
   name: RetryableWriteId,
-): RetryableWriteRecord | undefined {
+): RetryableWriteReceipt | undefined {
   const bytes = view.get(keyOf(name));
   if (bytes === undefined) return undefined;
   const row = asBuffer(bytes);
@@ -206,7 +206,7 @@ export function findInsertReceipts(
 }
 
 /** Deletes the receipts of an ended session. Rows beyond PRUNED_MAX are left to expire. */
-export function dropReceipts(tx: Transaction, session: Key): void {
+export function dropSessionReceipts(tx: Transaction, session: Key): void {
   const { start, end } = rowRangeOfPrefix(session);
   const keys = Array.from(tx.range(start, end, { limit: PRUNED_MAX }), ([key]) => key);
   for (const key of keys) tx.delete(key);
@@ -218,14 +218,17 @@ export function importReceiptFromShard(tx: Transaction, key: Key, row: Buffer): 
   if (own === undefined || numberIn(asBuffer(own)) < numberIn(row)) tx.put(key, row);
 }
 
-export function hasReceipts(view: ReadView): boolean {
+export function hasRetryableWriteReceipts(view: ReadView): boolean {
   const { start, end } = rowRangeOfPrefix(receiptRowPrefix);
   const [first] = view.range(start, end, { limit: 1 });
   return first !== undefined;
 }
 
 /** Deletes a batch of expired receipts. Returns the key to resume from, or undefined when done. */
-export function pruneReceipts(tx: Transaction, from: Key = receiptRowPrefix): Key | undefined {
+export function pruneExpiredReceipts(
+  tx: Transaction,
+  from: Key = receiptRowPrefix,
+): Key | undefined {
   const old: Key[] = [];
   let count = 0;
   let bytes = 0;
@@ -243,7 +246,7 @@ export function pruneReceipts(tx: Transaction, from: Key = receiptRowPrefix): Ke
   return next;
 }
 
-function decode(view: ReadView, name: RetryableWriteId, row: Buffer): RetryableWriteRecord {
+function decode(view: ReadView, name: RetryableWriteId, row: Buffer): RetryableWriteReceipt {
   const kind = receiptKinds[row[KIND_AT] as number];
   assert(kind !== undefined, "A receipt must be of a known kind");
   if (kind === "insert") {

@@ -4,20 +4,20 @@ import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { encodeWatchedScope } from "./change-scope.ts";
 import {
   RECENT_CHANGES_MAX,
-  RecentChanges,
+  RecentChangeBuffer,
   RECENT_CHANGES_BUFFER_BYTES,
-  UnwatchedWrites,
+  UnwatchedWriteCollector,
 } from "./recent-changes.ts";
 
 const place = { namespace: "n", bucket: "b" };
 
 for (const size of [0, 1000, RECENT_CHANGES_BUFFER_BYTES / 7]) {
-  test(`RecentChanges retains every change newer than the last lost change (${size} bytes each)`, () => {
-    const recent = new RecentChanges();
+  test(`RecentChangeBuffer retains every change newer than the last lost change (${size} bytes each)`, () => {
+    const recent = new RecentChangeBuffer();
     const count = size > 1000 ? 30 : 2 * RECENT_CHANGES_MAX + 3;
     const documentAt = (_id: number) => encodeObject({ _id, text: `${_id % 10}`.repeat(size) });
     for (let time = 0; time < count; time++) {
-      const writes = new UnwatchedWrites();
+      const writes = new UnwatchedWriteCollector();
       writes.add({ kind: "insert", before: undefined, after: documentAt(time) });
       recent.addWrites(place, writes, time);
     }
@@ -31,7 +31,7 @@ for (const size of [0, 1000, RECENT_CHANGES_BUFFER_BYTES / 7]) {
 }
 
 test("a lost change of a whole namespace is lost for each of its buckets", () => {
-  const recent = new RecentChanges();
+  const recent = new RecentChangeBuffer();
   recent.markLost(encodeWatchedScope("n", ""), 5);
   const scopes = [
     encodeWatchedScope(),

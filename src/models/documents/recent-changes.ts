@@ -32,7 +32,7 @@ const kinds = ["insert", "update", "replace", "delete"] as const;
  * Collects one operation's writes to a bucket, and discards them if they outgrow the ring buffer of
  * recent changes.
  */
-export class UnwatchedWrites {
+export class UnwatchedWriteCollector {
   readonly written: WrittenDocument[] = [];
   count = 0;
   bytes = 0;
@@ -62,7 +62,7 @@ interface Entry {
   readonly other: StoredChange | undefined;
 }
 
-export class RecentChanges {
+export class RecentChangeBuffer {
   #ring: Buffer | undefined;
   #end = 0;
   #entries: Entry[] = [];
@@ -82,16 +82,24 @@ export class RecentChanges {
     this.#allLostAt = time;
   }
 
-  addWrites(place: ChangedBucket, writes: UnwatchedWrites, time: number): void {
-    if (!writes.fits) return this.markLost(encodeWatchedScope(place.namespace, place.bucket), time);
+  addWrites(changedBucket: ChangedBucket, writes: UnwatchedWriteCollector, time: number): void {
+    if (!writes.fits)
+      return this.markLost(encodeWatchedScope(changedBucket.namespace, changedBucket.bucket), time);
     const ring = (this.#ring ??= Buffer.allocUnsafeSlow(RECENT_CHANGES_BUFFER_BYTES));
     const left = RECENT_CHANGES_BUFFER_BYTES - (this.#end % RECENT_CHANGES_BUFFER_BYTES);
     const start = writes.bytes > left ? this.#end + left : this.#end;
     const joined =
-      start % RECENT_CHANGES_BUFFER_BYTES === 0 ? undefined : this.#joinable(place, time);
+      start % RECENT_CHANGES_BUFFER_BYTES === 0 ? undefined : this.#joinable(changedBucket, time);
     this.#end = start + writes.bytes;
     if (joined !== undefined) joined.count += writes.count;
-    else this.#entries.push({ place, time, count: writes.count, start, other: undefined });
+    else
+      this.#entries.push({
+        place: changedBucket,
+        time,
+        count: writes.count,
+        start,
+        other: undefined,
+      });
     this.#isLastAtEnd = true;
     this.#evictOldest(writes.count);
     let at = start % RECENT_CHANGES_BUFFER_BYTES;

@@ -29,7 +29,7 @@
  * take their ids from one counter, and an id is never reused. An id key is the encodeOrderedKey()
  * of the _id. Each field of an entry is encoded with encodeOrderedKey(), and inverted if it is
  * descending (see bson/ordered-key.ts). Keys that are too long are truncated and end in a hash
- * (shortenKey()).
+ * (truncateKeyWithHash()).
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -47,15 +47,15 @@ import { memoize } from "../../base/maps.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { keyBytesMax } from "../../store/base-tree.ts";
 
-export const documentsPrefix: Key = "D";
+export const documentModelKeyPrefix: Key = "D";
 
-export const nextIdKey: Key = `D${encodeKeyU8(0)}`;
+export const nextCatalogIdKey: Key = `D${encodeKeyU8(0)}`;
 const bucketKind: Key = `D${encodeKeyU8(1)}`;
 const documentKind: Key = `D${encodeKeyU8(2)}`;
 const entryKind: Key = `D${encodeKeyU8(3)}`;
 const totalsKind: Key = `D${encodeKeyU8(4)}`;
 const changeKind: Key = `D${encodeKeyU8(5)}`;
-export const nextChangeKey: Key = `D${encodeKeyU8(6)}`;
+export const nextChangeNumberKey: Key = `D${encodeKeyU8(6)}`;
 export const watchedScopesKey: Key = `D${encodeKeyU8(7)}`;
 const buildKind: Key = `D${encodeKeyU8(8)}`;
 const vectorKind: Key = `D${encodeKeyU8(9)}`;
@@ -91,11 +91,11 @@ export interface RowRange {
 }
 
 /** Limits a key to `bytesMax`. A longer key is truncated and ends in a hash of the whole key. */
-export function shortenKey(key: Key, bytesMax: number): Key {
+export function truncateKeyWithHash(key: Key, bytesMax: number): Key {
   return key.length <= bytesMax ? key : key.slice(0, bytesMax - HASH_BYTES) + sha256(key);
 }
 
-export function bucketKey(namespaceId: number, name: string): Key {
+export function bucketDefinitionKey(namespaceId: number, name: string): Key {
   return bucketKind + encodeKeyU32(namespaceId) + nameKey(name);
 }
 
@@ -110,7 +110,10 @@ export function bucketDefinitionRange(namespaceId?: number): RowRange {
   );
 }
 
-export function readBucketKey(row: Key): { readonly namespaceId: number; readonly name: string } {
+export function parseBucketDefinitionKey(row: Key): {
+  readonly namespaceId: number;
+  readonly name: string;
+} {
   const bytes = keyToBytes(row.slice(2));
   return { namespaceId: bytes.readUInt32BE(0), name: bytes.toString("utf8", 4) };
 }
@@ -155,7 +158,7 @@ export function encodeIndexEntryValue(idKey: Pick<Key, "length">): Buffer {
 }
 
 /** Returns the offset of the id key in the row key of an index entry. */
-export function idKeyOffset(row: Key, value: Uint8Array): number {
+export function idKeyOffsetInIndexEntry(row: Key, value: Uint8Array): number {
   if (value.length === 0) return row.length - USUAL_ID_BYTES;
   return row.length - ((value[0] as number) | ((value[1] as number) << 8));
 }
@@ -169,15 +172,15 @@ export function bucketIdOfTotalsKey(row: Key): number | undefined {
   return row.startsWith(totalsKind) ? readKeyU32(row, totalsKind.length) : undefined;
 }
 
-export function collectedChangesKey(shard: number): Key {
+export function lastCollectedChangeKey(shard: number): Key {
   return collectedKind + encodeKeyU8(shard);
 }
 
-export function changeKey(number: number): Key {
+export function changeLogRowKey(number: number): Key {
   return changeKind + encodeKeyU48(number);
 }
 
-export function readChangeKey(row: Key): number {
+export function changeNumberOfRowKey(row: Key): number {
   return readKeyU48(row, 2);
 }
 
@@ -185,17 +188,17 @@ export function readChangeKey(row: Key): number {
 export const changeLogRange: RowRange = rowRangeOfPrefix(changeKind);
 
 /** The prefix of a build's position while it checks for duplicates. No id key starts with it. */
-export const UNIQUE_CHECK_MARKER: Key = "\xff";
+export const UNIQUE_CHECK_POSITION_PREFIX: Key = "\xff";
 
-export function indexBuildKey(indexId: number): Key {
+export function indexBuildPositionKey(indexId: number): Key {
   return buildKind + encodeKeyU32(indexId);
 }
 
 /** Returns the prefix of the rows that mark entries removed during an index build. */
-export function removedEntryPrefix(indexId: number): Key {
+export function removedIndexEntryPrefix(indexId: number): Key {
   return removedKind + encodeKeyU32(indexId);
 }
 
-export function indexBatchKey(indexId: number): Key {
+export function indexBackfillBatchKey(indexId: number): Key {
   return batchKind + encodeKeyU32(indexId);
 }

@@ -12,7 +12,7 @@ import { textWeightsOf, isTextKeyPattern } from "./text-definition.ts";
  * Returns the text and geo indexes that queries may use, excluding hidden indexes and new indexes
  * that are not ready. While an index is being rebuilt, its searches scan the documents.
  */
-export function searchIndexesOf(indexes: readonly Index[]): SearchIndexes {
+export function usableTextAndGeoIndexes(indexes: readonly Index[]): SearchIndexes {
   const usable = indexes.filter(({ isHidden, state, isRebuilding }) => {
     return !isHidden && (state === "ready" || isRebuilding === true);
   });

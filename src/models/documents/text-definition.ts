@@ -76,8 +76,8 @@ const optionTypes: Readonly<Record<string, string>> = {
 
 /** Throws if MongoDB would reject the text index definition. */
 export function checkTextIndex({ key, others }: Definition): void {
-  const places = [...key.values()].flatMap((kind, at) => (kind === "text" ? [at] : []));
-  if ((places.at(-1) as number) - (places[0] as number) >= places.length) {
+  const textPositions = [...key.values()].flatMap((kind, at) => (kind === "text" ? [at] : []));
+  if ((textPositions.at(-1) as number) - (textPositions[0] as number) >= textPositions.length) {
     throw refuse("'text' fields in index must all be adjacent");
   }
   for (const [name, expected] of Object.entries(optionTypes)) {

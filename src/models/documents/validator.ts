@@ -16,16 +16,16 @@ import type { Bucket } from "./bucket.ts";
 /** The result of validation: null if accepted, a mismatch, or an error from an expression. */
 type Outcome = Mismatch | Error | null;
 
-export class Validator {
+export class DocumentValidator {
   readonly #spec: BsonDocument;
   readonly #filter: Filter;
   readonly #settings: Bucket["settings"];
   readonly #prepared = new WeakMap<Buffer, Outcome>();
 
-  static of({ settings }: Bucket): Validator | undefined {
+  static of({ settings }: Bucket): DocumentValidator | undefined {
     const { validator, validationLevel } = settings;
     const isOn = validator !== undefined && validator.size > 0 && validationLevel !== "off";
-    return isOn ? new Validator(validator, settings) : undefined;
+    return isOn ? new DocumentValidator(validator, settings) : undefined;
   }
 
   private constructor(spec: BsonDocument, settings: Bucket["settings"]) {

@@ -18,48 +18,48 @@ import type { DerivedState } from "../../shard/shard-options.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { SuccessorTracker } from "./publish/successors.ts";
+import { WaitingReplacementTracker } from "./publish/successors.ts";
 import { EventResultStore } from "./results/event-results.ts";
 import { Alarm, monotonicAlarmTimeSource } from "./timing/alarm.ts";
 import { TopicCatalog } from "./topics/catalog.ts";
 import { ConsumerManager } from "./deliveries/consumers.ts";
 import { DeliveryResponseHandler } from "./deliveries/delivery-responses.ts";
-import { DedupMaintenance } from "./dedup/dedup-maintenance.ts";
+import { DedupIndexMaintainer } from "./dedup/dedup-maintenance.ts";
 import type { DispatchListener } from "./deliveries/dispatcher.ts";
 import { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
-import { EventChangeService } from "./changes/event-changes.ts";
+import { CancelRescheduleService } from "./changes/event-changes.ts";
 import { EventList } from "./messages/event-list.ts";
 import type { EventLocation } from "./dedup/find-event.ts";
 import { recoverDeliveriesAfterCrash } from "./deliveries/crash-recovery.ts";
 import type { FiredSpan } from "./topics/due-span.ts";
 import { CrashMarkerFile } from "./deliveries/crash-marker-file.ts";
-import { FiringScheduler } from "./publish/firing.ts";
+import { DueEventScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import { GroupRegistry } from "./groups/groups.ts";
 import { LeaseStore } from "./deliveries/leases.ts";
 import { LongReadRunner } from "./topics/long-reads.ts";
-import type { EventsListener } from "./topics/listener.ts";
-import { OpenDeliveries } from "./deliveries/open-deliveries.ts";
+import type { EventMetricsListener } from "./topics/listener.ts";
+import { OpenDeliveryRegistry } from "./deliveries/open-deliveries.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish/publish.ts";
 import { Publisher } from "./publish/publish.ts";
-import { findUnindexedEvents, publishReplacing } from "./publish/replacement.ts";
+import { findUnindexedEventsToReplace, publishReplacingSameIds } from "./publish/replacement.ts";
 import type {
   ReplacementResult,
   ReplacementDependencies,
   ReplacementRequest,
 } from "./publish/replacement.ts";
 import type { OccurrenceEvent } from "./schedules/schedule.ts";
-import type { ExtraOccurrence } from "./schedules/schedules.ts";
+import type { ManualRunReceipt } from "./schedules/schedules.ts";
 import { ScheduleOverlapChecker } from "./schedules/overlap-check.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
-import { cancelledReason, noResponseErrors } from "./groups/unanswered.ts";
+import { cancelledReason, noResponseErrorMessages } from "./groups/unanswered.ts";
 import { deliverySecretKey } from "./topics/rows.ts";
 import type { DeliveryOutcome } from "./deliveries/delivery-outcome-writer.ts";
 import { DeliveryOutcomeWriter } from "./deliveries/delivery-outcome-writer.ts";
-import { storeRateRefunds } from "./deliveries/start-records.ts";
-import { restoreLostIds } from "./retention/lost-ids.ts";
-import { DedupExpiry } from "./retention/dedup-expiry.ts";
+import { storeRateLimitRefunds } from "./deliveries/start-records.ts";
+import { restoreMissingDedupIds } from "./retention/lost-ids.ts";
+import { ExpiredDedupIdRemover } from "./retention/dedup-expiry.ts";
 import type { Partition } from "./topics/partition.ts";
 import { topicRefNamespaceId } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
@@ -71,7 +71,7 @@ export interface EventsModelOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
-  readonly listener: EventsListener;
+  readonly listener: EventMetricsListener;
   /** The settings of a topic that is created by its first event. */
   readonly topicDefaults: TopicSettings;
   readonly tickMs: number;
@@ -111,8 +111,8 @@ export class EventsModel implements DerivedState {
   readonly responses: DeliveryResponseHandler;
   readonly leases: LeaseStore;
   readonly inWork: CrashMarkerFile;
-  readonly dedup: DedupMaintenance;
-  readonly changes: EventChangeService;
+  readonly dedup: DedupIndexMaintainer;
+  readonly changes: CancelRescheduleService;
   readonly history: EventHistory;
   readonly results: EventResultStore;
   readonly reads: LongReadRunner;
@@ -137,17 +137,17 @@ export class EventsModel implements DerivedState {
   readonly #random: Random;
   readonly #alarm: Alarm;
   readonly #publisher: Publisher;
-  readonly #firing: FiringScheduler;
-  readonly #settler: DeliveryOutcomeWriter;
-  readonly #successors: SuccessorTracker;
-  readonly #unreachedBytesMax: number | undefined;
+  readonly #firing: DueEventScheduler;
+  readonly #outcomeWriter: DeliveryOutcomeWriter;
+  readonly #successors: WaitingReplacementTracker;
+  readonly #unflushedBytesMax: number | undefined;
 
   constructor(options: EventsModelOptions) {
     const { shard, clock, listener } = options;
     this.#shard = shard;
     this.#clock = clock;
     this.#random = options.random;
-    this.#unreachedBytesMax = options.unreachedBytesMax;
+    this.#unflushedBytesMax = options.unreachedBytesMax;
     const wheel = { tickMs: options.tickMs, slots: options.wheelSize };
     this.#alarm = new Alarm(clock, wheel);
     this.catalog = new TopicCatalog(options.topicDefaults, {
@@ -160,7 +160,7 @@ export class EventsModel implements DerivedState {
       },
     });
     this.groups = new GroupRegistry(this.catalog, (group) => this.dispatcher.requestPump(group));
-    this.dedup = new DedupMaintenance(shard, clock, this.catalog);
+    this.dedup = new DedupIndexMaintainer(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.dedup.index, {
       wallNow: () => clock.now(),
       onPublishing: (topic) => this.onPublishing?.(topic),
@@ -171,7 +171,7 @@ export class EventsModel implements DerivedState {
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
       onFired: (partition, spans) => this.#becameFired(partition, spans),
     });
-    this.#firing = new FiringScheduler({
+    this.#firing = new DueEventScheduler({
       shard,
       clock,
       alarm: this.#alarm,
@@ -183,7 +183,7 @@ export class EventsModel implements DerivedState {
       clock,
       alarm: this.#alarm,
       timeouts: new Alarm(monotonicAlarmTimeSource(clock), wheel),
-      open: new OpenDeliveries(options.random),
+      open: new OpenDeliveryRegistry(options.random),
       listener: this.#dispatchListener(listener),
     });
     const history = new EventHistory(options, () => this.retention.touch());
@@ -191,9 +191,13 @@ export class EventsModel implements DerivedState {
     this.changes = this.#openChanges();
     const onSettled = (): void => this.retention.touch();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
-    this.#successors = new SuccessorTracker({ ...this, ...parts, open: this.dispatcher.open });
+    this.#successors = new WaitingReplacementTracker({
+      ...this,
+      ...parts,
+      open: this.dispatcher.open,
+    });
     const results = (this.results = this.#openResults(options));
-    this.#settler = new DeliveryOutcomeWriter({
+    this.#outcomeWriter = new DeliveryOutcomeWriter({
       ...options,
       ...parts,
       history,
@@ -202,14 +206,18 @@ export class EventsModel implements DerivedState {
     });
     this.leases = new LeaseStore(parts);
     this.inWork = new CrashMarkerFile(options);
-    this.responses = new DeliveryResponseHandler({ ...this, ...parts, settler: this.#settler });
+    this.responses = new DeliveryResponseHandler({
+      ...this,
+      ...parts,
+      settler: this.#outcomeWriter,
+    });
     this.consumers = this.#openConsumers(options, onSettled);
     this.retention = new RetentionRunner({
       shard,
       clock,
       alarm: this.#alarm,
       catalog: this.catalog,
-      oldIds: new DedupExpiry({ ...this, shard }),
+      oldIds: new ExpiredDedupIdRemover({ ...this, shard }),
       notes: history.rows,
       onRemoved: (events) => listener.removed(events),
     });
@@ -218,14 +226,14 @@ export class EventsModel implements DerivedState {
       ...this,
       ...parts,
       firing: this.#firing,
-      settler: this.#settler,
+      settler: this.#outcomeWriter,
       successors: this.#successors,
     });
     shard.attach(this);
   }
 
-  #openChanges(): EventChangeService {
-    return new EventChangeService({
+  #openChanges(): CancelRescheduleService {
+    return new CancelRescheduleService({
       shard: this.#shard,
       reads: this.reads,
       wallNow: () => this.#clock.now(),
@@ -293,14 +301,14 @@ export class EventsModel implements DerivedState {
       catalog,
       groups,
       dispatcher,
-      settler: this.#settler,
+      settler: this.#outcomeWriter,
       responses: this.responses,
       results: this.results,
       onGroupRemoved,
     });
   }
 
-  #dispatchListener(listener: EventsListener): DispatchListener {
+  #dispatchListener(listener: EventMetricsListener): DispatchListener {
     return {
       started: (delivery) => this.leases.started(delivery),
       stopped: (delivery) => this.leases.stopped(delivery),
@@ -310,12 +318,12 @@ export class EventsModel implements DerivedState {
         listener.timedOut(delivery.events.length);
         const isExpected = delivery.isWithMember || delivery.member?.isBrief === true;
         const error = isExpected
-          ? noResponseErrors.tooLate(delivery.ackTimeoutMs)
-          : noResponseErrors.notBack;
+          ? noResponseErrorMessages.tooLate(delivery.ackTimeoutMs)
+          : noResponseErrorMessages.notBack;
         this.#settleQuietly(delivery, { ok: false, error });
       },
       done: (delivery) => {
-        this.#settler.settle(delivery, { ok: true }).then(
+        this.#outcomeWriter.settle(delivery, { ok: true }).then(
           () => delivery.member?.subscriber.settled?.(delivery),
           () => undefined,
         );
@@ -332,7 +340,7 @@ export class EventsModel implements DerivedState {
    * again.
    */
   #settleQuietly(delivery: Delivery, outcome: DeliveryOutcome): void {
-    this.#settler.settle(delivery, outcome).catch(() => undefined);
+    this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
   }
 
   /** Builds the in-memory state from the rows and starts firing. */
@@ -345,10 +353,10 @@ export class EventsModel implements DerivedState {
     });
     this.dispatcher.open.key = this.#ensureKey();
     for (const group of this.allGroups()) this.lifecycle.startGroup(group);
-    recoverDeliveriesAfterCrash({ ...this, settler: this.#settler }, left, this.#shard.tip);
+    recoverDeliveriesAfterCrash({ ...this, settler: this.#outcomeWriter }, left, this.#shard.tip);
     this.schedules.start();
-    this.dedup.start(this.#shard.tip, this.#unreachedBytesMax);
-    restoreLostIds({ ...this, shard: this.#shard }, this.#clock.now());
+    this.dedup.start(this.#shard.tip, this.#unflushedBytesMax);
+    restoreMissingDedupIds({ ...this, shard: this.#shard }, this.#clock.now());
     this.retention.start();
     this.lifecycle.indexGroups(this.allGroups());
   }
@@ -366,10 +374,10 @@ export class EventsModel implements DerivedState {
   }
 
   close(): void {
-    this.#settler.flush();
+    this.#outcomeWriter.flush();
     this.leases.storeAll();
     this.consumers.close();
-    storeRateRefunds(this.#shard, this.allGroups());
+    storeRateLimitRefunds(this.#shard, this.allGroups());
     this.history.watchers.end();
     this.results.waiters.wakeAll();
     this.inWork.close();
@@ -388,7 +396,7 @@ export class EventsModel implements DerivedState {
   }
 
   /** Publishes an extra run of a schedule at a client's request. */
-  runSchedule(tx: Transaction, { id }: Topic, name: string): ExtraOccurrence {
+  runSchedule(tx: Transaction, { id }: Topic, name: string): ManualRunReceipt {
     return this.schedules.runNow(tx, { topicId: id, name });
   }
 
@@ -399,12 +407,12 @@ export class EventsModel implements DerivedState {
 
   /** Publishes the events, replacing any unfinished events that have the same ids. */
   publishReplacing(tx: Transaction, events: ReplacementRequest): ReplacementResult {
-    return publishReplacing(tx, this.#replacement, events);
+    return publishReplacingSameIds(tx, this.#replacement, events);
   }
 
   /** Scans for events that `list` would replace but that the dedup index does not list. */
   findUnindexed(list: EventList, namespaceId: number): Promise<EventLocation[]> {
-    return findUnindexedEvents(this.#replacement, list, namespaceId);
+    return findUnindexedEventsToReplace(this.#replacement, list, namespaceId);
   }
 
   get #replacement(): ReplacementDependencies {

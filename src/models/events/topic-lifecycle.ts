@@ -5,19 +5,19 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SuccessorTracker } from "./publish/successors.ts";
+import type { WaitingReplacementTracker } from "./publish/successors.ts";
 import type { EventResultStore } from "./results/event-results.ts";
 import type { Alarm } from "./timing/alarm.ts";
 import type { TopicCatalog } from "./topics/catalog.ts";
 import type { ConsumerManager } from "./deliveries/consumers.ts";
-import type { DedupMaintenance } from "./dedup/dedup-maintenance.ts";
+import type { DedupIndexMaintainer } from "./dedup/dedup-maintenance.ts";
 import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
-import type { FiringScheduler } from "./publish/firing.ts";
+import type { DueEventScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import type { GroupRegistry } from "./groups/groups.ts";
 import { isSingleEventDelivery, putLease } from "./deliveries/lease-row.ts";
 import type { LeaseStore } from "./deliveries/leases.ts";
-import { RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { RetentionRunner } from "./retention/retention-runner.ts";
 import { rateWindowsPrefix } from "./topics/rows.ts";
@@ -27,32 +27,32 @@ import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicRow } from "./topics/topic.ts";
 import { indexDeadLetters } from "./groups/dead-indexer.ts";
 import type { EventHistory } from "./history/event-history.ts";
-import { deleteOtherPartitions } from "./topics/divided-rows.ts";
+import { deletePartitionsExcept } from "./topics/divided-rows.ts";
 import { encodePosition } from "./topics/position.ts";
 
-interface TopicLifecycleParts {
+interface TopicLifecycleDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly alarm: Alarm;
   readonly catalog: TopicCatalog;
   readonly groups: GroupRegistry;
-  readonly firing: FiringScheduler;
-  readonly successors: SuccessorTracker;
+  readonly firing: DueEventScheduler;
+  readonly successors: WaitingReplacementTracker;
   readonly dispatcher: DeliveryDispatcher;
   readonly settler: DeliveryOutcomeWriter;
   readonly leases: LeaseStore;
   readonly consumers: ConsumerManager;
   readonly schedules: ScheduleRunner;
-  readonly dedup: DedupMaintenance;
+  readonly dedup: DedupIndexMaintainer;
   readonly retention: RetentionRunner;
   readonly history: EventHistory;
   readonly results: EventResultStore;
 }
 
 export class TopicLifecycle {
-  readonly #parts: TopicLifecycleParts;
+  readonly #parts: TopicLifecycleDependencies;
 
-  constructor(parts: TopicLifecycleParts) {
+  constructor(parts: TopicLifecycleDependencies) {
     this.#parts = parts;
   }
 
@@ -62,7 +62,7 @@ export class TopicLifecycle {
    * Topic.away. Returns the remaining lease time in ms of each delivery in progress, by delivery
    * id.
    */
-  closeTopic(topic: Topic, away: number): Map<string, number> {
+  closeTopic(topic: Topic, targetShard: number): Map<string, number> {
     const { shard, clock, catalog, groups, dispatcher, settler } = this.#parts;
     settler.flush();
     const out = [...dispatcher.open].filter(({ group }) => group.topic === topic);
@@ -75,7 +75,7 @@ export class TopicLifecycle {
         if (!ephemeral) continue;
         for (const at of partitions.values()) tx.put(at.key, encodePosition(at.position()));
       }
-      catalog.replace(tx, topic.ref, { ...topic.row, away });
+      catalog.replace(tx, topic.ref, { ...topic.row, away: targetShard });
     });
     for (const delivery of out) {
       if (leased.has(delivery) || delivery.isSettling) continue;
@@ -105,7 +105,7 @@ export class TopicLifecycle {
       tx.useReserve();
       const isOther = String(catalog.find(ref)?.held) !== String(row.held);
       const opened = catalog.replace(tx, ref, { ...row, away: undefined });
-      if (row.held !== undefined) deleteOtherPartitions(tx, row.id, row.held);
+      if (row.held !== undefined) deletePartitionsExcept(tx, row.id, row.held);
       this.loadTopic(tx, opened);
       const outdated = isOther ? groups.of(opened).values() : [];
       for (const group of outdated) groups.dropIndex(tx, group);
@@ -118,7 +118,7 @@ export class TopicLifecycle {
     for (const group of groups.of(topic).values()) this.startGroup(group);
     this.indexGroups(groups.of(topic).values());
     retention.touch();
-    alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RECONNECT_TIMEOUT_MS);
+    alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, CONSUMER_RECONNECT_TIMEOUT_MS);
   }
 
   /** Removes the ephemeral groups whose subscribers did not follow the topic to this shard. */
@@ -127,7 +127,7 @@ export class TopicLifecycle {
     const removing = shard.execute((tx) => {
       if (catalog.byId(topic.id) !== topic) return;
       for (const group of Array.from(groups.of(topic).values())) {
-        const isOld = group.createdAt < tx.now - RECONNECT_TIMEOUT_MS / 2;
+        const isOld = group.createdAt < tx.now - CONSUMER_RECONNECT_TIMEOUT_MS / 2;
         if (group.ephemeral && isOld && !group.isInUse) groups.remove(tx, group);
       }
     });
@@ -152,8 +152,8 @@ export class TopicLifecycle {
     this.connectFiring(topic);
     for (const partition of topic.partitions) loadPartition(view, partition);
     successors.load(view, topic);
-    for (const gone of groups.load(view, topic)) {
-      consumers.end(gone, `Group ${gone.name} could not be stored`);
+    for (const removedGroup of groups.load(view, topic)) {
+      consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);
     }
   }
 

@@ -2,7 +2,7 @@
 import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions } from "../../engine/documents/documents-api.ts";
-import { cappedLimits } from "../../models/documents/capped.ts";
+import { parseCappedLimits } from "../../models/documents/capped.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { FieldReader } from "./request/fields.ts";
 
@@ -27,7 +27,7 @@ export function changedCappedLimits(options: BucketOptions, args: FieldReader): 
   const size = args.count("cappedSize");
   const max = args.count("cappedMax");
   const changed = bsonDocumentFromFields({ size, max });
-  if (changed.size > 0 && cappedLimits(options) === undefined) {
+  if (changed.size > 0 && parseCappedLimits(options) === undefined) {
     throw mqlError("InvalidOptions", "Collection must be capped to set cappedSize or cappedMax");
   }
   if (size === 0) throw mqlError("BadValue", "Field 'cappedSize' must be at least 1: got 0");

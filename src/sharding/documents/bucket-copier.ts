@@ -13,7 +13,7 @@ import { encodeBucket } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { shardOfDocument } from "../../models/documents/placement.ts";
-import type { MovePhase } from "../../models/documents/placement.ts";
+import type { BucketMovePhase } from "../../models/documents/placement.ts";
 import {
   documentRowPrefix,
   ROW_PREFIX_BYTES,
@@ -42,7 +42,7 @@ export interface BucketMoveId extends Pick<Bucket, "namespaceId" | "name"> {
 
 export interface BucketCopyCalls {
   /** Waits until this shard has stored the move's phase and all earlier writes have finished. */
-  reach(move: BucketMoveId, phase: MovePhase): void;
+  reach(move: BucketMoveId, phase: BucketMovePhase): void;
   begin(move: BucketMoveId, source: number): void;
   pull(source: number, isFinal: boolean): CopyProgress;
   /**
@@ -103,7 +103,7 @@ export class BucketCopier {
     host.links.onDown((other) => void (other === META_SHARD && end()));
   }
 
-  async #reach(move: BucketMoveId, phase: MovePhase): Promise<void> {
+  async #reach(move: BucketMoveId, phase: BucketMovePhase): Promise<void> {
     const { catalog, shard, traffic } = this.#host;
     await catalog.whenCurrent();
     if (this.#find(move).placement?.move?.phase !== phase) throw moveInterruptedError();

@@ -2,7 +2,7 @@
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
-import { isMovable } from "../../models/documents/placement-rules.ts";
+import { canBucketChangeShards } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type { LoadUnitKind } from "../placement/load-balancer.ts";
 import type { LoadUnit } from "../placement/next-move.ts";
@@ -108,6 +108,8 @@ export class BucketLoads implements LoadUnitKind {
 
   #mayMove(bucket: Bucket): boolean {
     if (bucket.indexes.some(({ state }) => state === "building")) return false;
-    return isMovable(bucket) && !this.#transacted.has(bucket.id) && !this.#placer().isMoving;
+    return (
+      canBucketChangeShards(bucket) && !this.#transacted.has(bucket.id) && !this.#placer().isMoving
+    );
   }
 }

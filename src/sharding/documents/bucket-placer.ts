@@ -8,7 +8,7 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import type { BsonDocument } from "../../bson/types.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { checkLayout } from "../../models/documents/placement-rules.ts";
+import { checkBucketShardLayout } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
@@ -104,7 +104,7 @@ export class BucketPlacer {
     this.problem = undefined;
     if (!this.isMoving && isSameLayout(placementOf(bucket), layout)) return Promise.resolve();
     this.#host.links.requireUpgraded(`${layout.key ? "divide" : "move"} bucket '${name.name}'`);
-    checkLayout(bucket, layout);
+    checkBucketShardLayout(bucket, layout);
     return this.#move(name, choose);
   }
 

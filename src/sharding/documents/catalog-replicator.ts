@@ -13,17 +13,17 @@ import { readField } from "../../bson/read.ts";
 import { SHARD_RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/links.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
+import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { dropIndexEntries, dropUnusedRows } from "../../models/documents/catalog.ts";
-import { watchedScopes } from "../../models/documents/change-log.ts";
+import { dropIndexEntries, dropRemovedBucketAndIndexRows } from "../../models/documents/catalog.ts";
+import { readWatchedScopes } from "../../models/documents/change-log.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
-import { isSameDefinition } from "../../models/documents/query-views.ts";
+import { isSameBucketDefinition } from "../../models/documents/query-views.ts";
 import {
-  bucketKey,
+  bucketDefinitionKey,
   bucketDefinitionRange,
-  readBucketKey,
+  parseBucketDefinitionKey,
   watchedScopesKey,
 } from "../../models/documents/rows.ts";
 import { sleep } from "../../ports/sleep.ts";
@@ -88,7 +88,7 @@ export class CatalogReplicator {
         if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
       }
       this.wasSent = this.#rows.size > 0;
-      this.#scopes = watchedScopes(shard.tip);
+      this.#scopes = readWatchedScopes(shard.tip);
       links.onUp((other) => void (this.#rows.size > 0 && this.#sendAll(other)));
       return;
     }
@@ -140,7 +140,7 @@ export class CatalogReplicator {
       const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
       // Skip buckets without a placement. Also skip a change that only records which indexed fields
       // contain arrays on this shard, because it would make transactions on other shards conflict.
-      if ((!placed && !isPlaced(old)) || isSameDefinition(old, row)) return;
+      if ((!placed && !isPlaced(old)) || isSameBucketDefinition(old, row)) return;
       (rows ??= new Map()).set(key, placed);
     };
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
@@ -149,7 +149,7 @@ export class CatalogReplicator {
       this.#hasRemoteBuckets = undefined;
       this.wasSent = true;
     }
-    const update = { rows, scopes: watchedScopes(operation), isAll: false };
+    const update = { rows, scopes: readWatchedScopes(operation), isAll: false };
     return () => this.#send(update);
   }
 
@@ -181,7 +181,7 @@ export class CatalogReplicator {
     if (isAll) {
       this.#rows.clear();
       for (const { namespaceId, name } of this.#stored()) {
-        this.#rows.set(bucketKey(namespaceId, name), undefined);
+        this.#rows.set(bucketDefinitionKey(namespaceId, name), undefined);
       }
       this.#hasAll = true;
     }
@@ -204,7 +204,7 @@ export class CatalogReplicator {
     const before: Bucket[] = [];
     const after: Bucket[] = [];
     for (const [key, row] of this.#rows) {
-      const { namespaceId, name } = readBucketKey(key);
+      const { namespaceId, name } = parseBucketDefinitionKey(key);
       const own = catalog.find(tx, namespaceId, name);
       if (own !== undefined) before.push(own);
       if (row === undefined) tx.delete(key);
@@ -216,7 +216,7 @@ export class CatalogReplicator {
       catalog.save(tx, own === undefined ? bucket : withLocalState(bucket, own));
       for (const { id, state } of bucket.indexes) if (state === "failed") dropIndexEntries(tx, id);
     }
-    dropUnusedRows(tx, before, after);
+    dropRemovedBucketAndIndexRows(tx, before, after);
     parts.changes.follow(tx, this.#scopes);
     tx.useReserve();
     tx.onApplied(() => {
@@ -252,5 +252,5 @@ function withLocalState(bucket: Bucket, own: Bucket): Bucket {
     const { state, error, isRebuilding = false, hasStaleEntries = false } = known;
     return { ...index, state, error, isRebuilding, hasStaleEntries };
   });
-  return mergeIndexFlags({ ...bucket, indexes }, own);
+  return mergeMultikeyAndLongKeyFlags({ ...bucket, indexes }, own);
 }

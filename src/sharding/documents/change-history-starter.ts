@@ -11,8 +11,8 @@ import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { scopesOverlap } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
-import { changesFrom, nextChangeNumber } from "../../models/documents/changes.ts";
-import type { ChangeHandover } from "../../models/documents/change-handover.ts";
+import { readChangesFrom, nextChangeNumber } from "../../models/documents/changes.ts";
+import type { EncodedRecentChanges } from "../../models/documents/change-handover.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -27,7 +27,7 @@ const BYTES_MAX = 16 * 1024 * 1024;
 const REPLY_MS_MAX = 10_000;
 
 interface Calls {
-  handOver(scope: WatchedScope, bytesMax: number): ChangeHandover;
+  handOver(scope: WatchedScope, bytesMax: number): EncodedRecentChanges;
   confirm(scope: WatchedScope): void;
 }
 
@@ -91,13 +91,13 @@ export class ChangeHistoryStarter {
     const before = nextChangeNumber(shard.tip);
     const options = { others, storesRecent: !parts.isDiskFull() };
     this.#write((tx) => parts.changes.watch(tx, scope, options));
-    for (const { number, time } of changesFrom(shard.tip, before + 1)) {
+    for (const { number, time } of readChangesFrom(shard.tip, before + 1)) {
       if (time >= pendingSince) return number;
     }
     return nextChangeNumber(shard.tip);
   }
 
-  async #handOver(scope: WatchedScope, bytesMax: number): Promise<ChangeHandover> {
+  async #handOver(scope: WatchedScope, bytesMax: number): Promise<EncodedRecentChanges> {
     const { shard, parts } = this.#host;
     try {
       const part = this.#write((tx) => parts.changes.handOver(tx, scope, bytesMax));

@@ -7,7 +7,7 @@ import {
   keyedDocuments,
 } from "../../../test/support/sharded-buckets.ts";
 import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
-import { changeKey } from "../../models/documents/rows.ts";
+import { changeLogRowKey } from "../../models/documents/rows.ts";
 
 test("a change stream keeps its order and its resume tokens across moves and restarts", async (t) => {
   const db = await BucketShards.start(t);
@@ -25,7 +25,7 @@ test("a change stream keeps its order and its resume tokens across moves and res
   const events = cursorBatchOf(await open({ resumeAfter }));
   const shown = events.map((each) => each["fullDocument"] ?? each["operationType"]);
   assert.deepEqual(shown, [...keyedDocuments(20), "drop"]);
-  assert.deepEqual(db.stored(changeKey(0)).slice(1), [0, 0]);
+  assert.deepEqual(db.stored(changeLogRowKey(0)).slice(1), [0, 0]);
 });
 
 test("a read sees a change that a change stream has already reported", async (t) => {

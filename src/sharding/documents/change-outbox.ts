@@ -15,7 +15,11 @@ import {
   nextChangeNumber,
   storedChangeTime,
 } from "../../models/documents/changes.ts";
-import { changeKey, collectedChangesKey, readChangeKey } from "../../models/documents/rows.ts";
+import {
+  changeLogRowKey,
+  lastCollectedChangeKey,
+  changeNumberOfRowKey,
+} from "../../models/documents/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -124,17 +128,17 @@ export class ChangeOutbox {
     const batch: Change[] = [];
     let bytes = 0;
     let end = this.#logged;
-    for (const [key, row] of shard.tip.range(changeKey(this.#sent), changeKey(end))) {
+    for (const [key, row] of shard.tip.range(changeLogRowKey(this.#sent), changeLogRowKey(end))) {
       if ((bytes += row.length) > BATCH_BYTES && batch.length > 0) {
-        end = readChangeKey(key);
+        end = changeNumberOfRowKey(key);
         break;
       }
-      batch.push([readChangeKey(key), Buffer.from(row)]);
+      batch.push([changeNumberOfRowKey(key), Buffer.from(row)]);
     }
     if (batch.length > 0) {
       await this.#service.call(META_SHARD, "collect", batch);
       const remove = (tx: Transaction): void => {
-        for (const [number] of batch) tx.delete(changeKey(number));
+        for (const [number] of batch) tx.delete(changeLogRowKey(number));
       };
       // If the deletion fails, the rows are sent again after a restart, and the meta shard ignores
       // them.
@@ -153,7 +157,7 @@ export class ChangeOutbox {
     if (this.#earlier.size > 0) await Promise.allSettled(this.#earlier);
     const { shard, parts } = this.#host;
     shard.run((tx) => {
-      const last = keyFromBytes(tx.get(collectedChangesKey(from)) ?? Buffer.alloc(0));
+      const last = keyFromBytes(tx.get(lastCollectedChangeKey(from)) ?? Buffer.alloc(0));
       const fresh = batch.filter((change) => positionOf(change) > last);
       if (fresh.length === 0) return;
       const decoded = fresh.map(([number, row]) => decodeChange(number, row));
@@ -161,7 +165,7 @@ export class ChangeOutbox {
         tx,
         decoded.filter((change) => parts.changes.storesChangesOf(tx, change)),
       );
-      tx.put(collectedChangesKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
+      tx.put(lastCollectedChangeKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
     });
     return shard.tipDurable();
   }

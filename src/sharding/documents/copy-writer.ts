@@ -8,9 +8,9 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import { BucketWriter, documentAt } from "../../models/documents/bucket-writer.ts";
+import { BucketWriter, readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { showId } from "../../models/documents/duplicate-ids.ts";
+import { formatDocumentId } from "../../models/documents/duplicate-ids.ts";
 import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { placementOf, shardOfDocument } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
@@ -45,7 +45,7 @@ export class BucketCopyWriter {
     const options = { tx, bucket: this.copy, fullName: this.copy.name, skipsValidator: true };
     const writer = new BucketWriter({ ...options, catalog: { save, saveShape: save } });
     for (const [idKey, document] of documents) {
-      const old = documentAt(tx, this.copy.id, idKey);
+      const old = readDocumentByIdKey(tx, this.copy.id, idKey);
       if (old === undefined) {
         if (document !== undefined) writer.insert(document, { hasNewId: true });
       } else if (shardOfDocument(this.#sources, old) !== source) {
@@ -65,7 +65,11 @@ export class BucketCopyWriter {
     if (this.#waiting.size === 0) return;
     const duplicates = Array.from(this.#waiting.values(), (bySource) => {
       const [document] = bySource.values();
-      return { namespace: this.#namespace, bucket: this.copy, id: showId(must(document)) };
+      return {
+        namespace: this.#namespace,
+        bucket: this.copy,
+        id: formatDocumentId(must(document)),
+      };
     });
     const advice = "Delete the extra documents, or stop the server and run `cronosdb repair`";
     throw duplicateIdsError(duplicates, advice);

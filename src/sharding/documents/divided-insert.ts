@@ -21,7 +21,7 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { isPerDocumentError } from "../../engine/documents/insert-documents.ts";
-import { idKeyOf, idFieldName } from "../../models/documents/bucket-writer.ts";
+import { documentIdKey, idFieldName } from "../../models/documents/bucket-writer.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import {
   isDividedByNonIdKey,
@@ -89,7 +89,7 @@ function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
   const repeats = new Map<number, number>();
   for (const [at, document] of documents.entries()) {
     if (findElement(document, 0, idFieldName) === undefined) continue;
-    const idKey = idKeyOf(document);
+    const idKey = documentIdKey(document);
     const earlier = last.get(idKey);
     if (earlier !== undefined) repeats.set(at, earlier);
     last.set(idKey, at);

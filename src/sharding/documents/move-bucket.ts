@@ -10,12 +10,19 @@ import { CronosError } from "../../base/errors.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
+import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { dropUnusedRows, allocateCatalogId } from "../../models/documents/catalog.ts";
+import {
+  dropRemovedBucketAndIndexRows,
+  allocateCatalogId,
+} from "../../models/documents/catalog.ts";
 import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { BucketMove, BucketShardLayout, MovePhase } from "../../models/documents/placement.ts";
+import type {
+  BucketMove,
+  BucketShardLayout,
+  BucketMovePhase,
+} from "../../models/documents/placement.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -80,7 +87,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
   readonly #layout: BucketShardLayout;
   readonly #pairs: readonly (readonly [source: number, target: number])[];
   #name: BucketMoveId;
-  #phase: MovePhase = "copying";
+  #phase: BucketMovePhase = "copying";
   #enteredAt = 0;
   #drains = 0;
 
@@ -152,7 +159,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
       const bucket = this.#find(tx);
       const moved = bucket && bucketAfterMove(bucket);
       if (moved?.id === this.#name.id)
-        replace(this.#host, tx, copies.reduce(mergeIndexFlags, moved));
+        replace(this.#host, tx, copies.reduce(mergeMultikeyAndLongKeyFlags, moved));
       this.isDone = this.#find(tx)?.id === this.#name.id;
     });
   }
@@ -180,7 +187,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     );
   }
 
-  async #enter(phase: MovePhase): Promise<void> {
+  async #enter(phase: BucketMovePhase): Promise<void> {
     if (phase === this.#phase) return;
     assert(this.#phase !== "fenced", "A fenced bucket must not be written again before its switch");
     assert(phase !== "fenced" || this.#phase === "held", "Calls must be held before the fence");
@@ -205,7 +212,11 @@ function withMove(bucket: Bucket, move: BucketMove | undefined): Bucket {
 
 function replace({ parts, namespaces }: DocumentsHost, tx: Transaction, bucket: Bucket): void {
   const { catalog } = parts.buckets;
-  dropUnusedRows(tx, [must(catalog.find(tx, bucket.namespaceId, bucket.name))], [bucket]);
+  dropRemovedBucketAndIndexRows(
+    tx,
+    [must(catalog.find(tx, bucket.namespaceId, bucket.name))],
+    [bucket],
+  );
   catalog.save(tx, bucket);
   tx.useReserve();
   // The moved rows bypassed the quotas, so usage must be measured again.

@@ -10,7 +10,7 @@ import type {
 import { expectSync } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
-import { findReceipt } from "../../models/documents/receipts.ts";
+import { findWriteReceipt } from "../../models/documents/receipts.ts";
 import { invokeDocumentCall } from "./documents-host.ts";
 import type { DocumentCallName, DocumentsHost, DocumentRequestOf } from "./documents-host.ts";
 import { insertOnNewShard, updateAndLeaveShard } from "./key-change.ts";
@@ -89,7 +89,7 @@ function runInMode(
   }
   if (mode === "receipt") {
     const once = must((request as DeleteRequest).once);
-    return { isRepeated: context.write((tx) => findReceipt(tx, once)) !== undefined };
+    return { isRepeated: context.write((tx) => findWriteReceipt(tx, once)) !== undefined };
   }
   try {
     return context.atomically(() => {

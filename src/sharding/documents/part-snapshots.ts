@@ -21,7 +21,7 @@ import { notRunError } from "../../base/outcome.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DurableSnapshot } from "../../engine/sessions/call-context.ts";
-import { documentsPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
+import { documentModelKeyPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
 import type { QueuedRowLock } from "../transactions/row-locks.ts";
@@ -154,7 +154,7 @@ export class BucketPartSnapshots {
  * the key of any row, and includes the transaction id so that transactions do not block each other.
  */
 export function idInsertLockName(bucketId: number, transactionId: string): Key {
-  return `${documentsPrefix}\xff${encodeKeyU32(bucketId)}${transactionId}`;
+  return `${documentModelKeyPrefix}\xff${encodeKeyU32(bucketId)}${transactionId}`;
 }
 
 function snapshotLost(): Error {

@@ -20,7 +20,7 @@ import type { Session, TransactionControl } from "../../engine/sessions/session.
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
-import { isMovable } from "../../models/documents/placement-rules.ts";
+import { canBucketChangeShards } from "../../models/documents/placement-rules.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -178,7 +178,7 @@ export class ShardedDocuments implements DocumentRouter {
     const placement = this.newLayout();
     const result = create();
     const bucket = currentBucket(this.#host, context, name);
-    if (placement !== undefined && bucket !== undefined && isMovable(bucket)) {
+    if (placement !== undefined && bucket !== undefined && canBucketChangeShards(bucket)) {
       context.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
     }
     return result;

@@ -10,7 +10,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { encodeKeyText, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { createRescheduleChange } from "../../engine/events/event-queries.ts";
-import { settleCommittedDelivery } from "../../models/events/deliveries/settle-committed.ts";
+import { ackOrNackInTransaction } from "../../models/events/deliveries/settle-committed.ts";
 import {
   committedStepPrefix,
   encodeJsonRowValue,
@@ -128,7 +128,7 @@ export class CommittedChangeApplier {
     const isOut = model.dispatcher.open.find(change.deliveryId)?.isSettling === false;
     if (isOut) return applyTopicChange(tx, model, change);
     for (const deliveryId of singleIds ?? [change.deliveryId]) {
-      settleCommittedDelivery(tx, { model, views }, { deliveryId, outcome });
+      ackOrNackInTransaction(tx, { model, views }, { deliveryId, outcome });
     }
     return {};
   }

@@ -10,8 +10,8 @@
  */
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { isOlderOrigin } from "../../models/events/dedup/known-id.ts";
-import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
+import { wasEventStoredBefore } from "../../models/events/dedup/known-id.ts";
+import type { EventCreationOrder } from "../../models/events/dedup/known-id.ts";
 import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -188,7 +188,7 @@ export class DeduplicatingPublisher {
    */
   async #chooseOldest(topic: Topic, items: readonly Item[], shards: Map<number, number>) {
     const ids = packIds(items.map(({ id }) => id));
-    const oldest = new Map<number, EventOrigin>();
+    const oldest = new Map<number, EventCreationOrder>();
     const answers = shardsOfTopic(topic).map(async (shard) => {
       const asked = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
       // Ignore a failure, because older software versions lack this call. Any shard that knows the
@@ -196,7 +196,7 @@ export class DeduplicatingPublisher {
       const origins = await asked.catch(() => []);
       for (const [n, { at }] of items.entries()) {
         const origin = origins[n];
-        if (origin === undefined || !isOlderOrigin(origin, oldest.get(at))) continue;
+        if (origin === undefined || !wasEventStoredBefore(origin, oldest.get(at))) continue;
         oldest.set(at, origin);
         shards.set(at, shard);
       }

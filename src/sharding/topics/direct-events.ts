@@ -4,7 +4,7 @@
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { unknownDeliveryError } from "../../models/events/deliveries/delivery-errors.ts";
-import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
 import type {
@@ -115,7 +115,9 @@ export class DirectEvents {
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
     if (this.#parts.links.own === META_SHARD) return this.local.topicOfDelivery(deliveryId);
-    const topic = this.#parts.places.lastKnown(unverifiedDeliveryOrigin(deliveryId)?.topicId ?? 0);
+    const topic = this.#parts.places.lastKnown(
+      decodeUnverifiedTopicPartition(deliveryId)?.topicId ?? 0,
+    );
     if (topic === undefined) return this.local.topicOfDelivery(deliveryId);
     const namespace = this.scope.parts.options.namespaceName(topic.namespaceId) ?? "";
     return { topic: topic.name, namespace };
@@ -157,7 +159,7 @@ export class DirectEvents {
   ): Promise<TopicCallResult<Name>> {
     const { routes, places, links, checkCurrent } = this.#parts;
     checkCurrent();
-    const { topicId = 0, partition } = unverifiedDeliveryOrigin(args[0]) ?? {};
+    const { topicId = 0, partition } = decodeUnverifiedTopicPartition(args[0]) ?? {};
     if (links.own !== META_SHARD && places.byId(topicId) === undefined)
       await this.#awaitTopic(topicId);
     return routes.at(

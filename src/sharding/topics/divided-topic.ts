@@ -9,7 +9,7 @@ import { createMethodInvoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
 import { primaryIdHash } from "../../models/events/messages/event-list.ts";
-import { eventResponseBytes } from "../../models/events/topics/page-size.ts";
+import { estimateEventResponseBytes } from "../../models/events/topics/page-size.ts";
 import { deadLetterKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { checkGroupJoinable } from "../../engine/events/bound-groups.ts";
@@ -106,7 +106,7 @@ export class DividedTopic {
       return encodePendingPageToken({ due, partition, offset });
     };
     const pages = await this.#all("listPending", args);
-    return merged(pages, { limit: args[0].limit, bytesOf: eventResponseBytes, tokenOf });
+    return merged(pages, { limit: args[0].limit, bytesOf: estimateEventResponseBytes, tokenOf });
   }
 
   async listDeadLetters(...args: TopicCallArguments<"listDeadLetters">) {

@@ -6,8 +6,8 @@
 import { CronosError } from "../../base/errors.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
-import type { MovedMemberState } from "../../models/events/groups/group.ts";
-import type { WatchNotice } from "../../models/events/history/topic-watchers.ts";
+import type { MemberStateForTopicMove } from "../../models/events/groups/group.ts";
+import type { EventActivityNotice } from "../../models/events/history/topic-watchers.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type {
   EncodedDelivery,
@@ -48,8 +48,8 @@ export type TopicStreamMessage =
    */
   | readonly ["holds", deliveryIds: readonly string[]]
   | readonly ["dropped", deliveryId: string]
-  | readonly ["moved", member: MovedMemberState]
-  | readonly ["notice", notice: WatchNotice]
+  | readonly ["moved", member: MemberStateForTopicMove]
+  | readonly ["notice", notice: EventActivityNotice]
   | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
 interface SubscriptionAddress extends StreamAddress, Pick<EncodedEventSubscriber, "origin"> {
@@ -232,7 +232,7 @@ export class HostedStreams {
     const topic = catalog.byId(topicId);
     const ended = (): void => this.#send(id, "ended", "");
     if (topic === undefined || topic.away !== undefined) return ended();
-    const notice = (each: WatchNotice): void => this.#send(id, "notice", each);
+    const notice = (each: EventActivityNotice): void => this.#send(id, "notice", each);
     this.#hosted.set(id, { end: history.watchers.add(topic, { notice, ended }) });
   }
 }

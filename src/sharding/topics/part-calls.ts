@@ -1,6 +1,6 @@
 /** The calls that the meta shard makes to the shards of a divided topic. */
 import type { ShardRpcClient } from "../../cluster/links.ts";
-import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
+import type { EventCreationOrder } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -22,7 +22,7 @@ export interface TopicPartCalls {
    */
   known(topicId: number, ids: PackedIds): readonly number[] | undefined;
   /** Returns, for each id, the event whose receipt a duplicate would get on this shard. */
-  origins(topicId: number, ids: PackedIds): readonly (EventOrigin | undefined)[];
+  origins(topicId: number, ids: PackedIds): readonly (EventCreationOrder | undefined)[];
   /** The ids that have no event on this shard. */
   unknownIds(topicId: number, ids: readonly string[]): readonly string[];
   /** Returns the topic's groups by name, without private groups. */

@@ -11,7 +11,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { AuditActor, AuditEntry, AuditLog } from "../../engine/auth/audit-log.ts";
 import { checkDuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
 import { eventsAuditEntry } from "../../engine/operations/audit-texts.ts";
-import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -152,7 +152,7 @@ export class PreparedEvents {
     const name = topicNameOf(change);
     const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
     const origin =
-      change.kind === "settle" ? unverifiedDeliveryOrigin(change.deliveryId) : undefined;
+      change.kind === "settle" ? decodeUnverifiedTopicPartition(change.deliveryId) : undefined;
     const topic = origin === undefined ? named : catalog.byId(origin.topicId);
     const isOpen = topic === undefined ? links.own === META_SHARD : topic.away === undefined;
     if (isOpen && String(topic?.held) === String(change.partitions)) return topic;

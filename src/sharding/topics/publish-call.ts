@@ -4,7 +4,7 @@ import { pushToMapList } from "../../base/maps.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { encodePublishOptions, hasReplaceOption } from "../../engine/events/publish-options.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
-import { FieldReader } from "../../models/events/messages/field-reader.ts";
+import { ProtobufFieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { splitEncodedBatch, mergeBatchReceipts } from "../../engine/events/batch-splitting.ts";
 import type {
@@ -46,11 +46,11 @@ export function topicsOfPublish({ call, args }: PublishCall): readonly unknown[]
     return Array.isArray(args[0]) ? [...new Set(args[0].map((event) => event?.topic))] : [];
   }
   const bytes = asBuffer(args[0]);
-  const event = new FieldReader();
+  const event = new ProtobufFieldReader();
   if (call === "publishEncoded") {
     return [bytes.toString("utf8", ...topicIn(event.over(bytes, 0, bytes.length)))];
   }
-  const reader = new FieldReader().over(bytes, 0, bytes.length);
+  const reader = new ProtobufFieldReader().over(bytes, 0, bytes.length);
   const names = new Set<string>();
   let lastStart = 0;
   let lastEnd = -1;
@@ -66,7 +66,7 @@ export function topicsOfPublish({ call, args }: PublishCall): readonly unknown[]
   return [...names];
 }
 
-function topicIn(event: FieldReader): readonly [start: number, end: number] {
+function topicIn(event: ProtobufFieldReader): readonly [start: number, end: number] {
   let start = 0;
   let end = 0;
   try {

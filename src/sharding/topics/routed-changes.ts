@@ -18,10 +18,10 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
-import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { batchKeys } from "../../models/events/results/batch-rows.ts";
+import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
 import { invalidWriteError } from "../../shard/operation.ts";
@@ -109,7 +109,7 @@ export class RoutedChanges implements DeferredChanges {
       model,
     } = this.#parts;
     checkIdFormat("Batch id", batch.id);
-    const name = batchKeys.name(namespaceId, batch.id);
+    const name = batchRowKeys.name(namespaceId, batch.id);
     if (this.#batches.has(name) || tip.get(name) !== undefined) return;
     this.#batches.add(name);
     const number = model.results.batches.newNumber(tip);
@@ -321,7 +321,7 @@ export class RoutedChanges implements DeferredChanges {
   #topicOf(change: TopicChange): TopicLocation | undefined {
     const { places } = this.#parts;
     if (change.kind !== "settle") return places.find(change.namespaceId, topicNameOf(change));
-    return places.byId(unverifiedDeliveryOrigin(change.deliveryId)?.topicId ?? 0);
+    return places.byId(decodeUnverifiedTopicPartition(change.deliveryId)?.topicId ?? 0);
   }
 
   #checkOpen(): void {

@@ -8,8 +8,8 @@
 import { toCronosError } from "../../base/errors.ts";
 import { shardDownError } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
-import type { MovedMemberState } from "../../models/events/groups/group.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
+import type { MemberStateForTopicMove } from "../../models/events/groups/group.ts";
 import { randomName } from "../../models/events/groups/random-name.ts";
 import type {
   EncodedEventsApi,
@@ -59,7 +59,7 @@ export class RoutedSubscription implements EncodedEventSubscription {
   readonly #queue: DeliveryQueue;
   #joining: Promise<void> | undefined;
   /** The combined member state from the shards that have closed the topic for a move. */
-  #moved: MovedMemberState | undefined;
+  #moved: MemberStateForTopicMove | undefined;
   #topicId: number | undefined;
   #isOver = false;
   #credits: number | undefined;
@@ -170,7 +170,7 @@ export class RoutedSubscription implements EncodedEventSubscription {
     const isShared = shards.length > 1;
     if (isShared) this.subscriptionId ||= randomName(this.#parts.random, "subscription");
     const homeOf = (id: string): number =>
-      shardOfPartition(topic, unverifiedDeliveryOrigin(id)?.partition);
+      shardOfPartition(topic, decodeUnverifiedTopicPartition(id)?.partition);
     const heldIds = this.#queue.rearrange(moved?.heldIds ?? [], isShared ? homeOf : undefined);
     const opened = shards.flatMap((shard) => {
       if (this.#byShard.has(shard)) return [];
@@ -232,7 +232,7 @@ export class RoutedSubscription implements EncodedEventSubscription {
    * Saves the state of a per-shard subscription that a move has closed, and schedules one rejoin. A
    * move closes the topic on both its source and its target before either reopens it.
    */
-  #hasMoved(leg: ShardSubscription, member: MovedMemberState): void {
+  #hasMoved(leg: ShardSubscription, member: MemberStateForTopicMove): void {
     const before = this.#moved;
     const { routes, links } = this.#parts;
     leg.forget();

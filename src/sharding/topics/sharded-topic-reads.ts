@@ -8,7 +8,7 @@ import type { EventWatcher } from "../../models/events/history/topic-watchers.ts
 import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
 import type { EventInspection } from "../../models/events/monitor/event-inspection.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
-import { eventResponseBytes } from "../../models/events/topics/page-size.ts";
+import { estimateEventResponseBytes } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { resolvePageLimit } from "../../engine/common/page.ts";
 import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
@@ -248,7 +248,7 @@ export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCa
     const ranked = pages.map((page) => ({ ...page, places: page.places ?? [] }));
     const { items, end, isFull } = mergePages(ranked, {
       limit: query.limit,
-      bytesOf: eventResponseBytes,
+      bytesOf: estimateEventResponseBytes,
     });
     const complete = isFull || pages.every((page) => page.complete);
     return { items, ...(end && { next: end.token }), scanned, complete };
@@ -340,7 +340,7 @@ export function mergeDeadLetterPages(
     const end = next === undefined ? undefined : placeOf(decodePageToken(next, isDeadLetterCursor));
     return { items, places: places.map(placeOf), end };
   });
-  const page = mergePages(ranked, { limit: query.limit, bytesOf: eventResponseBytes });
+  const page = mergePages(ranked, { limit: query.limit, bytesOf: estimateEventResponseBytes });
   return {
     items: page.items,
     places: page.places.map(({ cursor }) => cursor),

@@ -3,7 +3,7 @@
  * folder. See docs/design/shards.md.
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
@@ -134,7 +134,7 @@ export class ShardedTopics {
 
   /** Applies isAway() to the topic of a delivery. */
   isDeliveryRemote(deliveryId: string): boolean {
-    const topic = this.places.byId(unverifiedDeliveryOrigin(deliveryId)?.topicId ?? 0);
+    const topic = this.places.byId(decodeUnverifiedTopicPartition(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.#parts.links.own !== META_SHARD;
     return this.isAway(topicRef(topic.namespaceId, topic.name));
   }
@@ -147,7 +147,7 @@ export class ShardedTopics {
   }
 
   ownerOfDelivery(deliveryId: string): number {
-    const { topicId = 0, partition } = unverifiedDeliveryOrigin(deliveryId) ?? {};
+    const { topicId = 0, partition } = decodeUnverifiedTopicPartition(deliveryId) ?? {};
     return shardOfPartition(this.places.byId(topicId), partition);
   }
 

@@ -9,7 +9,7 @@ import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
 
 export type StoredChange = ShardTopicChange & {
   readonly topicId?: number | undefined;
-  /** The per-event ids of a delivery of several events. See OpenDeliveries.singleIds(). */
+  /** The per-event ids of a delivery of several events. See OpenDeliveryRegistry.singleIds(). */
   readonly singleIds?: readonly string[] | undefined;
   /** The result that the change had when it was prepared. */
   readonly tried?: TopicChangeResult | undefined;

@@ -5,7 +5,7 @@ import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import { createMethodInvoker } from "../../engine/operations/operation.ts";
-import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
@@ -102,7 +102,7 @@ export class TopicCalls {
     const namespaceId = events.scope.namespaceId();
     const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];
     const answered =
-      name === "settleEncoded" ? unverifiedDeliveryOrigin(args[0] as string) : undefined;
+      name === "settleEncoded" ? decodeUnverifiedTopicPartition(args[0] as string) : undefined;
     const ids = answered
       ? [answered.topicId]
       : eventOperationByName(name).topics(args).flatMap(idOf);

@@ -14,10 +14,10 @@ import type { BatchInput } from "../../engine/events/results-api.ts";
 import { applyDeferredEventOperation } from "../../engine/library/event-change.ts";
 import type { DeferredEventOperation } from "../../engine/library/event-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
-import { createBatchRecord } from "../../models/events/results/batches.ts";
-import type { BatchRecord, NewBatchChildren } from "../../models/events/results/batches.ts";
+import { createBatchDefinition } from "../../models/events/results/batches.ts";
+import type { BatchDefinition, NewBatchChildren } from "../../models/events/results/batches.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { eventsOfPublish } from "./publish-call.ts";
@@ -54,7 +54,7 @@ export type TopicChange = (Exclude<DeferredEventOperation, { kind: "batch" }> | 
 export type BatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | { readonly kind: "join"; readonly event: AnyEventInput }
-  | { readonly kind: "record"; readonly batch: BatchRecord }
+  | { readonly kind: "record"; readonly batch: BatchDefinition }
   | { readonly kind: "message"; readonly message: OutboxMessage };
 
 export interface TopicChangeResult {
@@ -125,7 +125,9 @@ export function splitChangeByShard(
     return [shard, { ...own, partitions: partitionsOn(homes, shard) }] as const;
   };
   if (change.kind === "settle") {
-    return [on(shardOfPartition(topic, unverifiedDeliveryOrigin(change.deliveryId)?.partition))];
+    return [
+      on(shardOfPartition(topic, decodeUnverifiedTopicPartition(change.deliveryId)?.partition)),
+    ];
   }
   if ("selector" in change) return shardsOfTopic(topic).map((shard) => on(shard));
   const call = topic.isKeyless ? publishCallOf(change) : undefined;
@@ -160,7 +162,11 @@ export function batchCreationChanges(
     return { kind: "children", namespaceId, topic, number, events, indexes };
   });
   const cancelsRest = onFailure === "cancel-rest";
-  const batch = createBatchRecord({ namespaceId, id, children, join, cancelsRest }, number, now);
+  const batch = createBatchDefinition(
+    { namespaceId, id, children, join, cancelsRest },
+    number,
+    now,
+  );
   parts.push({ kind: "join", namespaceId, event: join }, { kind: "record", namespaceId, batch });
   return parts;
 }

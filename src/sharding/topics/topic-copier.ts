@@ -14,9 +14,9 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { survivesTopicMove } from "../../models/events/topic-lifecycle.ts";
 import type { GroupRow } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { Block } from "../../models/events/topics/block.ts";
+import { EventBlock } from "../../models/events/topics/block.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
-import { deleteOtherPartitions } from "../../models/events/topics/divided-rows.ts";
+import { deletePartitionsExcept } from "../../models/events/topics/divided-rows.ts";
 import {
   blockKeyOffset,
   allBlocksPrefix,
@@ -176,7 +176,7 @@ export class TopicCopier {
       if (held === undefined) return;
       return shard.run((tx) => {
         tx.useReserve();
-        deleteOtherPartitions(tx, topic.id, held);
+        deletePartitionsExcept(tx, topic.id, held);
         if (String(topic.homes) !== String(homes)) model.catalog.setHomes(tx, topic, homes);
       });
     }
@@ -294,7 +294,7 @@ export class TopicCopier {
     return this.#execute((tx) => {
       const { held, away, name } = this.#topic(topicId);
       if (held === undefined || away !== undefined) throw topicMovedError(name);
-      deleteOtherPartitions(tx, topicId, held);
+      deletePartitionsExcept(tx, topicId, held);
     });
   }
 
@@ -322,7 +322,7 @@ export class TopicCopier {
     for (const [key, value] of rows) {
       if (value === undefined || !key.startsWith(blocks)) continue;
       const partition = copy.partition(readKeyU16(key, blocks.length));
-      const block = new Block(value, blockKeyOffset(key));
+      const block = new EventBlock(value, blockKeyOffset(key));
       model.dedup.indexMovedBlock(shard.tip, copy, { partition, block });
     }
   }

@@ -3,14 +3,14 @@ import type { Key } from "../../base/key.ts";
 import {
   bucketIdOfTotalsKey,
   documentRowPrefix,
-  documentsPrefix,
+  documentModelKeyPrefix,
   rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
 import { KeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
-export const allDocumentRows = rowRangeOfPrefix(documentsPrefix);
+export const allDocumentRows = rowRangeOfPrefix(documentModelKeyPrefix);
 
 export interface StoredFootprint {
   readonly reads: StoredKeyRangeSet;
@@ -54,10 +54,10 @@ function documentRows(area: KeyRangeSet, onFigures: (bucketId: number) => void):
   const add = (row: Key): void => {
     const bucketId = bucketIdOfTotalsKey(row);
     if (bucketId !== undefined) onFigures(bucketId);
-    else if (row.startsWith(documentsPrefix)) area.put(row);
+    else if (row.startsWith(documentModelKeyPrefix)) area.put(row);
   };
   const deleteRange = (start: Key, end: Key | undefined): void => {
-    if (start.startsWith(documentsPrefix)) area.deleteRange(start, end);
+    if (start.startsWith(documentModelKeyPrefix)) area.deleteRange(start, end);
   };
   return { put: add, delete: add, deleteRange };
 }

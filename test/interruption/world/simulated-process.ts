@@ -6,7 +6,7 @@ import { must } from "../../../src/base/assert.ts";
 import { memoize } from "../../../src/base/maps.ts";
 import { noMetrics } from "../../../src/engine/common/metrics.ts";
 import { Engine } from "../../../src/engine/engine.ts";
-import type { LogAppend } from "../../../src/log/log.ts";
+import type { LogRecordToAppend } from "../../../src/log/log.ts";
 import type { Channel, Network } from "../../../src/ports/network.ts";
 import type { Random } from "../../../src/ports/random.ts";
 import { ClientRegistry } from "../../../src/protocols/clients.ts";
@@ -57,7 +57,7 @@ export interface Machine {
   readonly shape: ServerShape;
   readonly stepper: Stepper;
   readonly random: Random;
-  readonly logs: readonly LogAppend[][];
+  readonly logs: readonly LogRecordToAppend[][];
   readonly processes: readonly SimulatedProcess[];
   readonly faults: unknown[];
   wire(from: number, to: number): Wire;

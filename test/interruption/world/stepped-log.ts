@@ -1,14 +1,14 @@
 /** A log whose syncs are steps, over a list of records that outlives the process. */
-import type { LogAppend } from "../../../src/log/log.ts";
+import type { LogRecordToAppend } from "../../../src/log/log.ts";
 import { MemoryLog } from "../../../src/log/memory/memory-log.ts";
 import type { ProcessClock } from "./process-clock.ts";
 
 export class SteppedLog extends MemoryLog {
-  readonly #durable: LogAppend[];
+  readonly #durable: LogRecordToAppend[];
   readonly #clock: ProcessClock;
   readonly #waiting: (() => void)[] = [];
 
-  constructor(durable: LogAppend[], clock: ProcessClock) {
+  constructor(durable: LogRecordToAppend[], clock: ProcessClock) {
     super();
     this.#durable = durable;
     this.#clock = clock;
@@ -21,7 +21,7 @@ export class SteppedLog extends MemoryLog {
     Object.assign(this, { bodyBytesMax: 2 * operationBytesMax });
   }
 
-  override async append(record: LogAppend): Promise<void> {
+  override async append(record: LogRecordToAppend): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#waiting.push(resolve);
       // Records stay in order even if one step overtakes another.

@@ -2,7 +2,7 @@
 import { must } from "../../../src/base/assert.ts";
 import type { Database } from "../../../src/engine/library/database-api.ts";
 import { createLibraryDatabase } from "../../../src/jobs/with-jobs.ts";
-import type { LogAppend } from "../../../src/log/log.ts";
+import type { LogRecordToAppend } from "../../../src/log/log.ts";
 import { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { ConnectionAcceptor } from "../../../src/protocols/open-port.ts";
 import { SimulatedProcess } from "./simulated-process.ts";
@@ -15,7 +15,7 @@ const RESTART_MS = 100;
 
 /** The stored state from which a world starts. */
 export interface Image {
-  readonly logs: readonly (readonly LogAppend[])[];
+  readonly logs: readonly (readonly LogRecordToAppend[])[];
   readonly nowMs: number;
 }
 
@@ -23,7 +23,7 @@ export class World implements Machine {
   readonly shape: ServerShape;
   readonly stepper = new Stepper();
   readonly random: SeededRandom;
-  readonly logs: LogAppend[][];
+  readonly logs: LogRecordToAppend[][];
   readonly processes: SimulatedProcess[];
   /** The errors that running processes have logged. */
   readonly faults: unknown[] = [];

@@ -8,13 +8,13 @@ import { globMatches } from "../../../base/glob.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import {
-  listBindings,
-  deleteBinding,
-  encodeBinding,
-  findBinding,
-  putBinding,
+  listTopicBindings,
+  deleteTopicBinding,
+  encodeTopicBinding,
+  findTopicBinding,
+  putTopicBinding,
 } from "../../../models/documents/bindings.ts";
-import type { Binding } from "../../../models/documents/bindings.ts";
+import type { TopicBucketBinding } from "../../../models/documents/bindings.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import {
   topicRefName,
@@ -120,7 +120,7 @@ export class TopicToBucketBindingManager {
   /** Lists the bindings in the caller's namespace. */
   list(context: SessionCallContext): readonly TopicToBucketBindingInfo[] {
     const { id } = context.namespace;
-    return listBindings(context.view(), id).map((binding) => this.#infoOf(binding));
+    return listTopicBindings(context.view(), id).map((binding) => this.#infoOf(binding));
   }
 
   /** Adds a binding, or replaces the one with this name. */
@@ -130,11 +130,11 @@ export class TopicToBucketBindingManager {
       const target = request.namespace ?? context.namespaceName;
       const { id } = context.namespaces.find(tx, target);
       const made = bindingOf(request, namespaceId, id);
-      const isNew = findBinding(tx, namespaceId, made.name) === undefined;
-      if (isNew && listBindings(tx).length >= BINDINGS_MAX) {
+      const isNew = findTopicBinding(tx, namespaceId, made.name) === undefined;
+      if (isNew && listTopicBindings(tx).length >= BINDINGS_MAX) {
         throw new CronosError("TOO_LARGE", `Database must have at most ${BINDINGS_MAX} bindings`);
       }
-      putBinding(tx, made);
+      putTopicBinding(tx, made);
       tx.onApplied(() => this.#reconcileSoon());
       return made;
     });
@@ -146,16 +146,16 @@ export class TopicToBucketBindingManager {
     const { id } = context.namespace;
     return context.write((tx) => {
       tx.onApplied(() => this.#reconcileSoon());
-      return deleteBinding(tx, id, name);
+      return deleteTopicBinding(tx, id, name);
     });
   }
 
   /** Returns true if the namespace has a binding with this name. */
   has(namespaceId: number, name: string): boolean {
-    return findBinding(this.#parts.shard.tip, namespaceId, name) !== undefined;
+    return findTopicBinding(this.#parts.shard.tip, namespaceId, name) !== undefined;
   }
 
-  #infoOf(binding: Binding): TopicToBucketBindingInfo {
+  #infoOf(binding: TopicBucketBinding): TopicToBucketBindingInfo {
     const { topic, isPattern, target, update, user, name } = binding;
     const refusal = this.#refusalOf(binding);
     return {
@@ -169,7 +169,12 @@ export class TopicToBucketBindingManager {
     };
   }
 
-  #resourcesOf({ namespaceId, topic, target, update }: Binding): BindingTopicAndBucket | undefined {
+  #resourcesOf({
+    namespaceId,
+    topic,
+    target,
+    update,
+  }: TopicBucketBinding): BindingTopicAndBucket | undefined {
     const { namespaceName } = this.#parts;
     const own = namespaceName(namespaceId);
     const other = namespaceName(target.namespaceId);
@@ -181,7 +186,7 @@ export class TopicToBucketBindingManager {
     };
   }
 
-  #refusalOf(binding: Binding): string | undefined {
+  #refusalOf(binding: TopicBucketBinding): string | undefined {
     const resources = this.#resourcesOf(binding);
     if (resources === undefined) return "its namespace was removed";
     return this.#parts.refusal(binding.user, resources);
@@ -199,7 +204,7 @@ export class TopicToBucketBindingManager {
     if (!this.#isStarted) return;
     const wanted = new Map<string, () => TopicToBucketWriter>();
     const stopped = new Map<string, string>();
-    for (const binding of listBindings(this.#parts.shard.tip)) {
+    for (const binding of listTopicBindings(this.#parts.shard.tip)) {
       const refusal = this.#refusalOf(binding);
       const title = `"${binding.name}" of bucket "${binding.target.bucket}"`;
       if (refusal !== undefined) stopped.set(title, refusal);
@@ -209,8 +214,8 @@ export class TopicToBucketBindingManager {
     this.#runner.update(wanted);
   }
 
-  #want(binding: Binding, wanted: Map<string, () => TopicToBucketWriter>): void {
-    const text = encodeBinding(binding).toString("latin1");
+  #want(binding: TopicBucketBinding, wanted: Map<string, () => TopicToBucketWriter>): void {
+    const text = encodeTopicBinding(binding).toString("latin1");
     for (const topic of this.#topicsOf(binding)) {
       const key = JSON.stringify([
         topicRefNamespaceId(topic),
@@ -222,13 +227,13 @@ export class TopicToBucketBindingManager {
     }
   }
 
-  #topicsOf({ namespaceId, topic, isPattern }: Binding): readonly TopicRef[] {
+  #topicsOf({ namespaceId, topic, isPattern }: TopicBucketBinding): readonly TopicRef[] {
     if (!isPattern) return [topicRef(namespaceId, topic)];
     const topics = [...this.#parts.model.catalog.topicsIn(namespaceId)];
     return topics.filter(({ name }) => globMatches(topic, name)).map(({ ref }) => ref);
   }
 
-  #open(binding: Binding, topic: TopicRef, key: string): TopicToBucketWriter {
+  #open(binding: TopicBucketBinding, topic: TopicRef, key: string): TopicToBucketWriter {
     const { documents, openSession, namespaceName, warn } = this.#parts;
     return new TopicToBucketWriter({
       ...this.#parts,
@@ -259,7 +264,7 @@ function bindingOf(
   request: TopicToBucketBindingSpec,
   namespaceId: number,
   targetId: number,
-): Binding {
+): TopicBucketBinding {
   const { name, topic, pattern, bucket, filter, update, user } = request;
   const bytes = Buffer.byteLength(name);
   if (bytes === 0 || bytes > NAME_BYTES_MAX) {

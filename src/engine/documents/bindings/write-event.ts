@@ -1,7 +1,7 @@
 /** Performs the insert or update that a binding defines for an event. */
 import { CronosError } from "../../../base/errors.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { Binding } from "../../../models/documents/bindings.ts";
+import type { TopicBucketBinding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { MaybePromise } from "../documents-api.ts";
@@ -36,7 +36,7 @@ export interface EventWriterDependencies {
 
 export function createEventToBucketWriter(
   { documents, namespaceName }: EventWriterDependencies,
-  { target, update: bound }: Binding,
+  { target, update: bound }: TopicBucketBinding,
 ): EventToBucketWriter {
   const { bucket } = target;
   return (outer, event) => {

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { CompiledIndex } from "../bucket-rules.ts";
+import { CompiledIndexRules } from "../bucket-rules.ts";
 import type { Bucket, Index } from "../bucket.ts";
 import { defaultBucketSettings } from "../catalog.ts";
-import { defineIndex } from "../define-index.ts";
+import { newIndexFromDefinition } from "../define-index.ts";
 import type { IndexDefinition } from "../define-index.ts";
 import { indexAccessPaths } from "./access-path.ts";
-import { conditionsOf } from "./conditions.ts";
+import { collectFilterConditions } from "./conditions.ts";
 
 const place = { id: 1, namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
 const state = { settings: defaultBucketSettings, indexes: [], isRemoved: false, hasLongIds: false };
@@ -16,10 +16,12 @@ const bucket: Bucket = { ...place, ...state };
 
 /** Summarizes the access path as "points/bound ranges", or returns "none". */
 function pathOf(key: object, filter: object, more: Partial<IndexDefinition & Index> = {}): string {
-  const defined = defineIndex(bucket, { key: documentOf({ ...key }), ...more });
+  const defined = newIndexFromDefinition(bucket, { key: documentOf({ ...key }), ...more });
   assert.ok(defined);
-  const rules = new CompiledIndex({ ...defined, id: 1, state: "ready", ...more } as Index);
-  const conditions = conditionsOf(compileFilter(documentOf({ ...filter }), { now: 0 }).node);
+  const rules = new CompiledIndexRules({ ...defined, id: 1, state: "ready", ...more } as Index);
+  const conditions = collectFilterConditions(
+    compileFilter(documentOf({ ...filter }), { now: 0 }).node,
+  );
   const wanted = { conditions, sort: undefined, collation: undefined, hasLongIds: false };
   const [path] = indexAccessPaths(rules, wanted);
   if (path === undefined) return "none";

@@ -11,20 +11,20 @@ import { countCpuWork } from "../../../base/work-meter.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
-import type { CompiledIndex } from "../bucket-rules.ts";
+import type { CompiledIndexRules } from "../bucket-rules.ts";
 import type { IndexField } from "../bucket.ts";
 import { INDEX_KEY_KEPT_PREFIX_BYTES, ID_KEY_KEPT_PREFIX_BYTES } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
-import type { Condition, Conditions } from "./conditions.ts";
+import type { FieldPathCondition, FilterConditions } from "./conditions.ts";
 import { scanDirectionForSort, locateSortFields } from "./entry-order.ts";
 import type { ScanDirection, SortFieldPosition } from "./entry-order.ts";
-import { indexBoundsOf, keyTestOf } from "./field-bounds.ts";
+import { indexBoundsOf, compileIndexKeyPredicate } from "./field-bounds.ts";
 import type { FieldBounds, IndexBounds, CollationRules } from "./field-bounds.ts";
 import { impliesPartialFilter } from "./implies.ts";
 import {
   prefixEnd,
   toDescendingRanges,
-  includesMissing,
+  rangesIncludeMissingValue,
   mergeRanges,
   WORK_UNITS_PER_RANGE,
 } from "./key-ranges.ts";
@@ -38,7 +38,7 @@ const RANGES_MAX = 1_000;
 const PATH_WORK = 150;
 
 /** A condition on one field of each entry. */
-export interface EntryCheck {
+export interface IndexEntryFieldCheck {
   /** The position of the field in the index. */
   readonly at: number;
   /** The allowed key ranges, encoded in the field's sort direction. */
@@ -49,20 +49,20 @@ export interface EntryCheck {
 
 export interface AccessPath {
   /** The index to scan, or undefined to scan the documents in _id order. */
-  readonly rules: CompiledIndex | undefined;
+  readonly rules: CompiledIndexRules | undefined;
   /** The fields of an entry: the indexed fields followed by _id. */
   readonly fields: readonly IndexField[];
   /** The sorted key ranges to scan, without the index's row prefix. */
   readonly ranges: readonly RowRange[];
   /** The checks to run on each entry, sorted by field position. */
-  readonly checks: readonly EntryCheck[];
+  readonly checks: readonly IndexEntryFieldCheck[];
   /** The number of leading fields that the ranges constrain. */
   readonly boundFields: number;
   /** The number of leading fields that are constrained to exact values. */
   readonly pointFields: number;
   /** The conditions that produced the ranges. `checked` has the conditions tested on entries. */
-  readonly bounding: readonly Condition[];
-  readonly checked: readonly Condition[];
+  readonly bounding: readonly FieldPathCondition[];
+  readonly checked: readonly FieldPathCondition[];
   /** Whether one document can have several entries in the ranges. */
   readonly hasDoubles: boolean;
   /** Whether every document found is known to match, so that counting reads no documents. */
@@ -83,7 +83,7 @@ const everything: readonly RowRange[] = [{ start: "", end: "\xff" }];
 export interface QueryRequirements {
   /** Whether some id keys were truncated and end in a hash, so that they do not sort by value. */
   readonly hasLongIds: boolean;
-  readonly conditions: Conditions;
+  readonly conditions: FilterConditions;
   readonly sort: readonly SortField[] | undefined;
   readonly collation: Collation | undefined;
   /** Whether a hint forces the index, even if the index omits matching documents. */
@@ -91,13 +91,13 @@ export interface QueryRequirements {
 }
 
 /** Returns the access path that scans the documents in _id order. */
-export function primaryAccessPath(wanted: QueryRequirements): AccessPath {
+export function idOrderAccessPath(wanted: QueryRequirements): AccessPath {
   return pathWithin([idBoundsOf(wanted)], undefined, wanted);
 }
 
 /** Returns the access paths through an index, or none if it may omit matching documents. */
 export function indexAccessPaths(
-  rules: CompiledIndex,
+  rules: CompiledIndexRules,
   wanted: QueryRequirements,
 ): readonly AccessPath[] {
   if (!indexHasAllMatches(rules, wanted)) return [];
@@ -111,7 +111,7 @@ export function indexAccessPaths(
 }
 
 /** Returns whether the index is usable and its partial filter excludes no matching document. */
-export function indexHasAllMatches(rules: CompiledIndex, wanted: QueryRequirements): boolean {
+export function indexHasAllMatches(rules: CompiledIndexRules, wanted: QueryRequirements): boolean {
   const { state, isHidden, partialFilter } = rules.index;
   if (state !== "ready" || isHidden) return false;
   if (wanted.isHinted === true || partialFilter === undefined) return true;
@@ -136,9 +136,9 @@ function textRulesOf(own: Collation | undefined, query: Collation | undefined): 
 function demandsValue(
   fields: readonly IndexField[],
   bounds: IndexBounds,
-  { all }: Conditions,
+  { all }: FilterConditions,
 ): boolean {
-  if (bounds.some((own) => own !== undefined && !includesMissing(own.keys))) return true;
+  if (bounds.some((own) => own !== undefined && !rangesIncludeMissingValue(own.keys))) return true;
   const isOneElement = fields.some(({ isMultikey }, at) => isMultikey && bounds[at] !== undefined);
   return fields.some(({ path, isMultikey }) => {
     if (isMultikey && isOneElement) return false;
@@ -148,7 +148,7 @@ function demandsValue(
 
 function pathWithin(
   bounds: IndexBounds,
-  rules: CompiledIndex | undefined,
+  rules: CompiledIndexRules | undefined,
   wanted: QueryRequirements,
 ): AccessPath {
   const { conditions, sort, collation, hasLongIds } = wanted;
@@ -194,7 +194,7 @@ function pathWithin(
 }
 
 /** Returns whether the bounds are equivalent to the whole filter. */
-function areExact(bounds: IndexBounds, { all, choices, areAll }: Conditions): boolean {
+function areExact(bounds: IndexBounds, { all, choices, areAll }: FilterConditions): boolean {
   return (
     areAll &&
     choices.length === 0 &&
@@ -241,15 +241,15 @@ function cut({ start, end }: RowRange, bytesMax: number): RowRange {
 function checksOf(
   fields: readonly IndexField[],
   bounds: IndexBounds,
-  { from, tested }: { readonly from: number; readonly tested: readonly Condition[] },
+  { from, tested }: { readonly from: number; readonly tested: readonly FieldPathCondition[] },
 ): Pick<AccessPath, "checks" | "checked"> {
-  const checks: EntryCheck[] = [];
-  const checked: Condition[] = [];
+  const checks: IndexEntryFieldCheck[] = [];
+  const checked: FieldPathCondition[] = [];
   for (const [at, { path, isDescending, isMultikey }] of fields.entries()) {
     const own = at < from ? undefined : bounds[at];
     const isTested = !isMultikey && at < fields.length - 1;
     const conditions = isTested ? tested.filter((each) => each.path === path) : [];
-    const test = conditions.length === 0 ? undefined : keyTestOf(conditions);
+    const test = conditions.length === 0 ? undefined : compileIndexKeyPredicate(conditions);
     if (own === undefined && test === undefined) continue;
     const ranges = own && (isDescending ? toDescendingRanges(own.keys) : own.keys.ranges);
     checks.push({ at, ranges, test });

@@ -11,17 +11,17 @@ import type { Collation } from "../../../mql/collation.ts";
 import { isLargeValue } from "../../../mql/large-values.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
-import { compiledBucketOf } from "../bucket-rules.ts";
+import { compiledRulesOfBucket } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
-import { ID_KEY_BYTES_MAX, shortenKey } from "../rows.ts";
-import { indexAccessPaths, primaryAccessPath } from "./access-path.ts";
+import { ID_KEY_BYTES_MAX, truncateKeyWithHash } from "../rows.ts";
+import { indexAccessPaths, idOrderAccessPath } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
-import { conditionsOf } from "./conditions.ts";
-import { compareAccessPaths, SourceFinder, sourceOfAccessPath } from "./find-sources.ts";
+import { collectFilterConditions } from "./conditions.ts";
+import { compareAccessPaths, CandidateSourceFinder, sourceOfAccessPath } from "./find-sources.ts";
 import { planNearQuery } from "./near-plan.ts";
 import type { ReadPlan } from "./scan.ts";
 import { textAndGeoAccessPaths } from "./search-paths.ts";
-import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
+import { hasSortKeys, allCandidatesMatchFilter, isInSortOrder } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
 /**
@@ -49,20 +49,20 @@ export interface PlanRequest {
   readonly isCount?: boolean | undefined;
 }
 
-export interface Plan {
+export interface ChosenQueryPlan {
   readonly read: ReadPlan;
   /** Whether the plan already yields documents in sort order. */
   readonly isSorted: boolean;
 }
 
-export function choosePlan(request: PlanRequest): Plan {
+export function choosePlan(request: PlanRequest): ChosenQueryPlan {
   const { bucket, filter, collation, hint, context } = request;
   const id = hint === undefined ? idIn(filter, collation !== undefined) : undefined;
   if (id !== undefined && !isLargeValue(id)) {
-    const idKey = shortenKey(encodeOrderedKey(id), ID_KEY_BYTES_MAX);
+    const idKey = truncateKeyWithHash(encodeOrderedKey(id), ID_KEY_BYTES_MAX);
     return { read: { kind: "document", idKey }, isSorted: true };
   }
-  const conditions = conditionsOf(filter, { context });
+  const conditions = collectFilterConditions(filter, { context });
   const sort = request.isCount === true || request.sort?.length === 0 ? undefined : request.sort;
   const { hasLongIds } = bucket;
   const wanted: QueryRequirements = {
@@ -73,18 +73,19 @@ export function choosePlan(request: PlanRequest): Plan {
     isHinted: hint !== undefined,
   };
   if (hint !== undefined) return hintedPlan(request, wanted);
-  const finder = new SourceFinder(bucket, context);
+  const finder = new CandidateSourceFinder(bucket, context);
   const sourcesOf = (own: QueryRequirements): CandidateSource[] =>
     finder.sourcesOf(own).slice(0, SOURCES_MAX);
   const near =
-    request.isByDistance && planNearQuery(compiledBucketOf(bucket).searches, wanted, sourcesOf);
+    request.isByDistance &&
+    planNearQuery(compiledRulesOfBucket(bucket).searches, wanted, sourcesOf);
   if (near) return { read: near, isSorted: true };
   const sources = sourcesOf(wanted);
   const best = sources.find((source) => isBest(source, wanted, request));
   if (best !== undefined) return planOf(best);
   const ordered = sort && !sources.some(isInSortOrder) ? orderedPath(request, wanted) : undefined;
   const [first] = sources;
-  if (first === undefined) return planOf(sourceOfAccessPath(ordered ?? primaryAccessPath(wanted)));
+  if (first === undefined) return planOf(sourceOfAccessPath(ordered ?? idOrderAccessPath(wanted)));
   const hasLimit = request.limit !== undefined;
   const inOrder = hasLimit ? ordered : undefined;
   const sortsEntries =
@@ -110,21 +111,23 @@ function idIn(filter: FilterNode, hasCollation: boolean): BsonValue | undefined 
   return isPlain && !isArray(value) ? value : undefined;
 }
 
-function planOf(source: CandidateSource): Plan {
+function planOf(source: CandidateSource): ChosenQueryPlan {
   return { read: source, isSorted: isInSortOrder(source) };
 }
 
-function hintedPlan(request: PlanRequest, wanted: QueryRequirements): Plan {
+function hintedPlan(request: PlanRequest, wanted: QueryRequirements): ChosenQueryPlan {
   const { bucket, hint, isReversed } = request;
   if (hint === "$natural") {
     const order = isReversed === true ? "reverse" : undefined;
     return {
-      read: { kind: "path", path: { ...primaryAccessPath(wanted), order } },
+      read: { kind: "path", path: { ...idOrderAccessPath(wanted), order } },
       isSorted: false,
     };
   }
-  const rules = compiledBucketOf(bucket).indexes.find(({ index }) => index.name === hint);
-  const searches = compiledBucketOf(bucket).searches.filter(({ index }) => index.name === hint);
+  const rules = compiledRulesOfBucket(bucket).indexes.find(({ index }) => index.name === hint);
+  const searches = compiledRulesOfBucket(bucket).searches.filter(
+    ({ index }) => index.name === hint,
+  );
   const near = request.isByDistance && planNearQuery(searches, wanted, () => []);
   if (near) return { read: near, isSorted: true };
   const [path] =
@@ -132,7 +135,7 @@ function hintedPlan(request: PlanRequest, wanted: QueryRequirements): Plan {
       ? textAndGeoAccessPaths(searches, wanted)
       : indexAccessPaths(rules, wanted).toSorted(compareAccessPaths);
   return planOf(
-    sourceOfAccessPath(path ?? { ...primaryAccessPath(wanted), isHinted: hint === "_id_" }),
+    sourceOfAccessPath(path ?? { ...idOrderAccessPath(wanted), isHinted: hint === "_id_" }),
   );
 }
 
@@ -152,17 +155,17 @@ function isBest(
     // fail them.
     if (checks.length > 0) return false;
   } else if (isCount !== true) return false;
-  return isCovered(source) && (sort === undefined || isInSortOrder(source));
+  return allCandidatesMatchFilter(source) && (sort === undefined || isInSortOrder(source));
 }
 
 /** Returns an access path that yields all documents in sort order, if one is worth using. */
 function orderedPath(request: PlanRequest, wanted: QueryRequirements): AccessPath | undefined {
-  const primary = primaryAccessPath(wanted);
+  const primary = idOrderAccessPath(wanted);
   if (primary.order !== undefined) return primary;
   // Without a limit, a full scan rejects non-matching documents faster than an index scan.
   if (request.limit === undefined && request.filter.kind !== "always") return undefined;
   const [first] = wanted.sort ?? [];
-  return compiledBucketOf(request.bucket)
+  return compiledRulesOfBucket(request.bucket)
     .indexes.filter(({ index }) => index.fields[0]?.path === first?.path)
     .flatMap((rules) => indexAccessPaths(rules, wanted))
     .filter(({ order }) => order !== undefined)

@@ -21,11 +21,11 @@ import type { Steps } from "../../../mql/steps.ts";
 import type { AccessPath } from "./access-path.ts";
 import { CandidateSourceReader } from "./source-reader.ts";
 import type { CandidateSourceReaderOptions } from "./source-reader.ts";
-import type { ReadContext } from "./read-entries.ts";
+import type { BucketReadContext } from "./read-entries.ts";
 import {
   mayRepeatDocuments,
-  LOOK_AHEAD_ENTRIES,
-  mayHaveFewerCandidates,
+  READ_AHEAD_ENTRIES_PER_MISS,
+  isSourceWorthReadingFurther,
   SELECTIVE_READ_AHEAD_ROWS_MAX,
 } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
@@ -49,7 +49,7 @@ export interface CompetingSourcesPlan extends CandidateSourceReaderOptions {
   readonly inOrder: AccessPath | undefined;
 }
 
-export interface CompetingSourcesContext extends ReadContext {
+export interface CompetingSourcesContext extends BucketReadContext {
   /**
    * Yields the document if it matches. A slow filter first yields undefined, to let the event loop
    * run.
@@ -60,8 +60,8 @@ export interface CompetingSourcesContext extends ReadContext {
 
 export class CompetingSourcesScan {
   readonly #plan: CompetingSourcesPlan;
-  readonly #host: CompetingSourcesContext;
-  readonly #lanes: readonly CandidateSourceReader[];
+  readonly #context: CompetingSourcesContext;
+  readonly #readers: readonly CandidateSourceReader[];
   /**
    * The reader of the fallback source, which is in sort order. It is never read ahead, because it
    * has all documents.
@@ -82,8 +82,8 @@ export class CompetingSourcesScan {
 
   constructor(plan: CompetingSourcesPlan, host: CompetingSourcesContext) {
     this.#plan = plan;
-    this.#host = host;
-    this.#lanes = plan.sources.map((source) => new CandidateSourceReader(source, host, plan));
+    this.#context = host;
+    this.#readers = plan.sources.map((source) => new CandidateSourceReader(source, host, plan));
     this.#inOrder =
       plan.inOrder && new CandidateSourceReader({ kind: "path", path: plan.inOrder }, host, plan);
   }
@@ -92,7 +92,7 @@ export class CompetingSourcesScan {
     try {
       this.#start(FIRST_ENTRIES);
       if (yield* this.#read(this.#plan.isSorted)) return;
-      yield* this.#host.sort(this.#read(false));
+      yield* this.#context.sort(this.#read(false));
     } finally {
       this.#close();
     }
@@ -111,14 +111,14 @@ export class CompetingSourcesScan {
   #start(entries: number): void {
     // Read two rows of the first source before the others. It often has a single entry, and the
     // other sources then need no cursor.
-    const [first] = this.#lanes;
-    if (first !== undefined && (first.readAhead() || first.readAhead())) this.#noteEnd(first);
+    const [first] = this.#readers;
+    if (first !== undefined && (first.readAhead() || first.readAhead())) this.#onSourceEnded(first);
     for (let count = 0; count < entries && this.#ended.length === 0; count++) this.#readAhead(1);
   }
 
   /** Yields matching documents. Returns false if it gives up on reading them in sort order. */
   *#read(needsOrder: boolean): Generator<Buffer | undefined, boolean> {
-    let lane: CandidateSourceReader | undefined;
+    let sourceReader: CandidateSourceReader | undefined;
     for (let credit = 0; ;) {
       if (++this.#steps >= ROWS_PER_YIELD) {
         this.#steps = 0;
@@ -126,40 +126,43 @@ export class CompetingSourcesScan {
       }
       if (this.#isComplete()) return true;
       this.#readAhead(credit);
-      if (credit > 1 && this.#lanes.some(this.#lagsBehind)) continue;
-      const isSettled = this.#seen.size >= REMEMBERED_MAX && lane !== undefined;
-      if (!isSettled && (lane === undefined || credit > 0)) {
+      if (credit > 1 && this.#readers.some(this.#lagsBehind)) continue;
+      const isSettled = this.#seen.size >= REMEMBERED_MAX && sourceReader !== undefined;
+      if (!isSettled && (sourceReader === undefined || credit > 0)) {
         const isWanted = needsOrder && !this.#ended.some((each) => each.isInOrder);
         const sortable = isWanted ? this.#ended.find(this.#isWorthSorting) : undefined;
-        if (sortable !== undefined) yield* sortable.sortEntries(this.#host);
-        lane = this.#bestLane(needsOrder);
-        if (needsOrder && lane?.rest === undefined && !this.#mayFindOrder(lane)) return false;
+        if (sortable !== undefined) yield* sortable.sortEntries(this.#context);
+        sourceReader = this.#bestReader(needsOrder);
+        if (needsOrder && sourceReader?.rest === undefined && !this.#mayFindOrder(sourceReader))
+          return false;
       }
-      const entry = lane?.draw();
+      const entry = sourceReader?.draw();
       if (entry === null) return true;
       credit = 1;
-      if (lane === undefined || entry === undefined || this.#isExcluded(entry.idKey)) continue;
+      if (sourceReader === undefined || entry === undefined || this.#isExcluded(entry.idKey))
+        continue;
       let isMatch = this.#seen.get(entry.idKey);
       if (isMatch === undefined) {
         isMatch = false;
-        for (const step of this.#host.examine(entry.idKey)) {
+        for (const step of this.#context.examine(entry.idKey)) {
           isMatch ||= step !== undefined;
           yield step;
         }
-        if (!isSettled || mayRepeatDocuments(lane.source)) this.#seen.set(entry.idKey, isMatch);
-        credit = isMatch ? 0 : LOOK_AHEAD_ENTRIES;
+        if (!isSettled || mayRepeatDocuments(sourceReader.source))
+          this.#seen.set(entry.idKey, isMatch);
+        credit = isMatch ? 0 : READ_AHEAD_ENTRIES_PER_MISS;
         this.#credited += credit;
       }
-      if (isMatch) lane.matched++;
-      else lane.missed++;
+      if (isMatch) sourceReader.matched++;
+      else sourceReader.missed++;
     }
   }
 
-  readonly #lagsBehind = (lane: CandidateSourceReader): boolean => {
+  readonly #lagsBehind = (sourceReader: CandidateSourceReader): boolean => {
     return (
-      lane.found < this.#credited &&
-      lane.rows < SELECTIVE_READ_AHEAD_ROWS_MAX &&
-      this.#isInRace(lane)
+      sourceReader.found < this.#credited &&
+      sourceReader.rows < SELECTIVE_READ_AHEAD_ROWS_MAX &&
+      this.#isInRace(sourceReader)
     );
   };
 
@@ -167,30 +170,35 @@ export class CompetingSourcesScan {
    * Returns whether to sort a source's buffered entries now. An ordered source may reach the limit
    * first, so it is first allowed to examine as many documents as the sort would read.
    */
-  readonly #isWorthSorting = (lane: CandidateSourceReader): boolean => {
-    if (!lane.isSortable) return false;
-    const isLastResort = this.#orderedReadBudget <= 0 || this.#bestLane(true) === undefined;
-    return isLastResort || lane.withoutSortKey <= this.#seen.size;
+  readonly #isWorthSorting = (sourceReader: CandidateSourceReader): boolean => {
+    if (!sourceReader.isSortable) return false;
+    const isLastResort = this.#orderedReadBudget <= 0 || this.#bestReader(true) === undefined;
+    return isLastResort || sourceReader.withoutSortKey <= this.#seen.size;
   };
 
   #isComplete(): boolean {
     return this.#ended.some(({ buffered: held }) => held.size === 0);
   }
 
-  #bestLane(needsOrder: boolean): CandidateSourceReader | undefined {
-    const isUsable = (lane: CandidateSourceReader): boolean => lane.isInOrder || !needsOrder;
+  #bestReader(needsOrder: boolean): CandidateSourceReader | undefined {
+    const isUsable = (sourceReader: CandidateSourceReader): boolean =>
+      sourceReader.isInOrder || !needsOrder;
     let best = this.#ended.find(isUsable);
     if (best !== undefined) return best;
-    for (const lane of this.#lanes) {
-      if (isUsable(lane) && (best === undefined || lane.matchRatio > best.matchRatio)) best = lane;
+    for (const sourceReader of this.#readers) {
+      if (
+        isUsable(sourceReader) &&
+        (best === undefined || sourceReader.matchRatio > best.matchRatio)
+      )
+        best = sourceReader;
     }
     return best ?? (needsOrder ? this.#inOrder : undefined);
   }
 
-  #mayFindOrder(lane: CandidateSourceReader | undefined): boolean {
+  #mayFindOrder(sourceReader: CandidateSourceReader | undefined): boolean {
     if (--this.#orderedReadBudget < 0) return false;
-    if (lane !== undefined) return true;
-    return this.#lanes.some((each) => each.isSortable && this.#isInRace(each));
+    if (sourceReader !== undefined) return true;
+    return this.#readers.some((each) => each.isSortable && this.#isInRace(each));
   }
 
   /**
@@ -203,32 +211,32 @@ export class CompetingSourcesScan {
 
   #readAhead(entries: number): void {
     for (let count = 0; count < entries; count++) {
-      for (const lane of this.#lanes) {
-        if (!this.#isInRace(lane)) continue;
+      for (const sourceReader of this.#readers) {
+        if (!this.#isInRace(sourceReader)) continue;
         this.#steps++;
-        if (lane.readAhead()) this.#noteEnd(lane);
+        if (sourceReader.readAhead()) this.#onSourceEnded(sourceReader);
       }
     }
   }
 
-  #isInRace(lane: CandidateSourceReader): boolean {
+  #isInRace(sourceReader: CandidateSourceReader): boolean {
     const [shortest] = this.#ended;
-    if (shortest === undefined || !lane.canReadAhead) return lane.canReadAhead;
-    if (lane.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
+    if (shortest === undefined || !sourceReader.canReadAhead) return sourceReader.canReadAhead;
+    if (sourceReader.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
     // Keep reading a source that yields few candidates, because the source with the fewest rows
     // need not have the fewest candidates.
-    return mayHaveFewerCandidates(lane, shortest);
+    return isSourceWorthReadingFurther(sourceReader, shortest);
   }
 
-  #noteEnd(lane: CandidateSourceReader): void {
-    if (this.#ended.push(lane) > 1) return;
+  #onSourceEnded(sourceReader: CandidateSourceReader): void {
+    if (this.#ended.push(sourceReader) > 1) return;
     // With a limit, read up to twice this source's entry count in sort order before falling back to
     // sorting. That costs about half as much as sorting its documents.
-    this.#orderedReadBudget = this.#plan.hasLimit ? 2 * lane.buffered.size : 0;
+    this.#orderedReadBudget = this.#plan.hasLimit ? 2 * sourceReader.buffered.size : 0;
   }
 
   #close(): void {
-    for (const lane of this.#lanes) lane.close();
+    for (const sourceReader of this.#readers) sourceReader.close();
     this.#inOrder?.close();
   }
 }

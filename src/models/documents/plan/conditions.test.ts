@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { filterConditions } from "../../../../test/support/planned-bucket.ts";
 
-test("conditionsOf() lists conditions and choices, and reports whether they cover the filter", () => {
+test("collectFilterConditions() lists conditions and choices, and reports whether they cover the filter", () => {
   const cases = [
     [{ a: 1, b: { $ne: 2 } }, "a b; 0 all"],
     [{ $or: [{ a: 1 }, { a: { $gt: 5 } }] }, "a; 0 all"],

@@ -11,16 +11,16 @@ import type { KeyRanges } from "./key-ranges.ts";
 const COLLECTED_MAX = 100;
 
 /** The scope of an $elemMatch. All its conditions apply to the same element of the array. */
-export interface ElementScope {
+export interface ElemMatchScope {
   readonly path: string;
 }
 
-export interface Condition {
+export interface FieldPathCondition {
   readonly path: string;
   /** The part of the filter for this condition. All its leaves test `path`. */
   readonly node: FilterNode;
   /** The innermost $elemMatch that encloses the condition. */
-  readonly element: ElementScope | undefined;
+  readonly element: ElemMatchScope | undefined;
   /** The cached key ranges for scalar fields. `elementKeys` caches them for multikey fields. */
   scalarKeys?: KeyRanges | undefined;
   elementKeys?: KeyRanges | undefined;
@@ -29,11 +29,11 @@ export interface Condition {
 /** A disjunction ($or): at least one of the branches must match. */
 export interface Disjunction {
   readonly branches: readonly FilterNode[];
-  readonly element: ElementScope | undefined;
+  readonly element: ElemMatchScope | undefined;
 }
 
-export interface Conditions {
-  readonly all: readonly Condition[];
+export interface FilterConditions {
+  readonly all: readonly FieldPathCondition[];
   readonly choices: readonly Disjunction[];
   /** The $text and geo conditions, with paths relative to the document root. */
   readonly searches: readonly FilterNode[];
@@ -43,21 +43,24 @@ export interface Conditions {
   readonly isImpossible: boolean;
 }
 
-export interface ConditionsOptions {
+export interface CollectConditionsOptions {
   /** The context for evaluating constants in $expr. Without it, $expr yields no conditions. */
   readonly context?: QueryContext | undefined;
   /** The enclosing $elemMatch, if the filter is a branch of an $or inside one. */
-  readonly element?: ElementScope | undefined;
+  readonly element?: ElemMatchScope | undefined;
 }
 
-export function conditionsOf(filter: FilterNode, options: ConditionsOptions = {}): Conditions {
-  const collector = new Collector(options.context);
+export function collectFilterConditions(
+  filter: FilterNode,
+  options: CollectConditionsOptions = {},
+): FilterConditions {
+  const collector = new ConditionCollector(options.context);
   collector.add(filter, options.element);
   return collector;
 }
 
-class Collector implements Conditions {
-  readonly all: Condition[] = [];
+class ConditionCollector implements FilterConditions {
+  readonly all: FieldPathCondition[] = [];
   readonly choices: Disjunction[] = [];
   readonly searches: FilterNode[] = [];
   areAll = true;
@@ -68,7 +71,7 @@ class Collector implements Conditions {
     this.#context = context;
   }
 
-  add(node: FilterNode, element: ElementScope | undefined): void {
+  add(node: FilterNode, element: ElemMatchScope | undefined): void {
     if (this.all.length + this.choices.length >= COLLECTED_MAX) {
       this.areAll = false;
       return;
@@ -109,7 +112,7 @@ class Collector implements Conditions {
     }
   }
 
-  #addSearch(node: FilterNode & { kind: "text" | "geo" }, element?: ElementScope): void {
+  #addSearch(node: FilterNode & { kind: "text" | "geo" }, element?: ElemMatchScope): void {
     this.areAll = false;
     if (element === undefined) this.searches.push(node);
     // Skip paths with numeric components. They could select an element of a nested array, which the
@@ -119,7 +122,7 @@ class Collector implements Conditions {
     }
   }
 
-  #addChoice(node: FilterNode & { kind: "and" | "or" | "nor" }, element?: ElementScope): void {
+  #addChoice(node: FilterNode & { kind: "and" | "or" | "nor" }, element?: ElemMatchScope): void {
     const [first] = node.filters;
     if (first !== undefined && node.filters.length === 1) this.add(first, element);
     else if (!this.#addCondition(node, element)) {
@@ -127,7 +130,7 @@ class Collector implements Conditions {
     }
   }
 
-  #addCondition(node: FilterNode, element: ElementScope | undefined): boolean {
+  #addCondition(node: FilterNode, element: ElemMatchScope | undefined): boolean {
     const path = onlyPathOf(node);
     if (path !== undefined) this.all.push({ path: pathIn(element, path), node, element });
     return path !== undefined;
@@ -157,7 +160,7 @@ function onlyPathOf(node: FilterNode): string | undefined {
   }
 }
 
-function pathIn(element: ElementScope | undefined, path: string): string {
+function pathIn(element: ElemMatchScope | undefined, path: string): string {
   if (element === undefined) return path;
   return path === "" ? element.path : `${element.path}.${path}`;
 }

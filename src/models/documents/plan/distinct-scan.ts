@@ -7,17 +7,17 @@ import type { Key } from "../../../base/key.ts";
 import { toDescendingKey, typeSortRanks } from "../../../bson/ordered-key.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { valuesAt } from "../../../mql/values-at.ts";
-import { compiledBucketOf } from "../bucket-rules.ts";
-import type { CompiledIndex } from "../bucket-rules.ts";
-import { indexEntryPrefix, idKeyOffset } from "../rows.ts";
+import { compiledRulesOfBucket } from "../bucket-rules.ts";
+import type { CompiledIndexRules } from "../bucket-rules.ts";
+import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../rows.ts";
 import { indexAccessPaths } from "./access-path.ts";
 import type { AccessPath } from "./access-path.ts";
 import { choosePlan } from "./choose-plan.ts";
 import type { PlanRequest } from "./choose-plan.ts";
-import { conditionsOf } from "./conditions.ts";
+import { collectFilterConditions } from "./conditions.ts";
 import { prefixEnd } from "./key-ranges.ts";
 import { ROWS_PER_YIELD } from "./competing-sources.ts";
-import { rowsPassingChecks, entryFieldOffsets } from "./read-entries.ts";
+import { rowsPassingEntryChecks, entryFieldOffsets } from "./read-entries.ts";
 import { fetchIfMatching } from "./scan.ts";
 import type { ScanContext } from "./scan.ts";
 
@@ -31,48 +31,57 @@ export interface DistinctPlan {
 export function planDistinctScan(request: PlanRequest, field: string): DistinctPlan | undefined {
   const { bucket, filter, collation, context, hint } = request;
   if (collation !== undefined || hint !== undefined) return undefined;
-  const conditions = conditionsOf(filter, { context });
-  const isOfAll = filter.kind === "always";
+  const conditions = collectFilterConditions(filter, { context });
+  const matchesAll = filter.kind === "always";
   const wanted = { conditions, collation, sort: undefined, hasLongIds: bucket.hasLongIds };
-  const usable = compiledBucketOf(bucket).indexes.filter((rules) =>
-    hasValues(rules, field, isOfAll),
+  const usable = compiledRulesOfBucket(bucket).indexes.filter((rules) =>
+    hasValues(rules, field, matchesAll),
   );
   const { read } = choosePlan(request);
   const paths = usable.flatMap((rules) => {
     // Without a filter, allow a sparse index as if it were hinted, because the documents that it
     // omits have no value to contribute.
-    const isHinted = isOfAll && rules.index.partialFilter === undefined;
+    const isHinted = matchesAll && rules.index.partialFilter === undefined;
     return indexAccessPaths(rules, { ...wanted, isHinted }).filter(({ isCovered }) => isCovered);
   });
-  if (read.kind === "path" && usable.includes(read.path.rules as CompiledIndex))
+  if (read.kind === "path" && usable.includes(read.path.rules as CompiledIndexRules))
     paths.push(read.path);
   return paths
     .map((path) => ({ path, at: path.fields.findIndex((each) => each.path === field) }))
-    .filter(({ path, at }) => (isOfAll ? at === 0 : path.boundFields > 0))
+    .filter(({ path, at }) => (matchesAll ? at === 0 : path.boundFields > 0))
     .sort((a, b) => a.at - a.path.pointFields - (b.at - b.path.pointFields))[0];
 }
 
 /** Whether every value of a matching document is the key of an entry that the query reads. */
-function hasValues({ index, collation }: CompiledIndex, field: string, isOfAll: boolean): boolean {
+function hasValues(
+  { index, collation }: CompiledIndexRules,
+  field: string,
+  matchesAll: boolean,
+): boolean {
   const own = index.fields.find(({ path }) => path === field);
   if (own === undefined || collation !== undefined || index.hasLongKeys) return false;
-  return !own.isMultikey || (isOfAll && !field.includes("."));
+  return !own.isMultikey || (matchesAll && !field.includes("."));
 }
 
 /** Yields a subset of the matching documents that covers all distinct values of the field. */
-export function* distinctDocuments({ path, at }: DistinctPlan, scan: ScanContext): Steps<Buffer> {
+export function* scanForDistinctValues(
+  { path, at }: DistinctPlan,
+  scan: ScanContext,
+): Steps<Buffer> {
   const head = indexEntryPrefix(path.rules?.index.id ?? 0);
   let steps = 0;
   for (const { start, end } of path.ranges) {
     if (++steps % ROWS_PER_YIELD === 0) yield undefined;
-    const rows = rowsPassingChecks(path, { start: head + start, end: head + end }, scan);
+    const rows = rowsPassingEntryChecks(path, { start: head + start, end: head + end }, scan);
     try {
       for (let step = rows.next(); step.done !== true;) {
         if (++steps % ROWS_PER_YIELD === 0) yield undefined;
         let bound: Key | undefined;
         const row = step.value;
         const found =
-          row === undefined ? [] : fetchIfMatching(row[0].slice(idKeyOffset(...row)), scan);
+          row === undefined
+            ? []
+            : fetchIfMatching(row[0].slice(idKeyOffsetInIndexEntry(...row)), scan);
         for (const document of found) {
           yield document;
           if (row && document) bound = boundAfter(row[0], document, { path, at });

@@ -12,7 +12,7 @@ import { compileFilterNode } from "../../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { IndexField } from "../bucket.ts";
-import type { Condition } from "./conditions.ts";
+import type { FieldPathCondition } from "./conditions.ts";
 import { intersectKeyRanges, keyRangesOf } from "./key-ranges.ts";
 import type { IndexFieldTraits, KeyRanges } from "./key-ranges.ts";
 
@@ -22,7 +22,7 @@ const VARIANTS_MAX = 4;
 export interface FieldBounds {
   readonly keys: KeyRanges;
   /** The conditions that produced the key ranges. */
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly FieldPathCondition[];
 }
 
 /** The bounds on each field of an index. An undefined element allows any key. */
@@ -33,7 +33,7 @@ export type CollationRules = Pick<IndexFieldTraits, "collation" | "skipsText">;
 /** Returns alternative bounds. Every matching document has an entry within each alternative. */
 export function indexBoundsOf(
   fields: readonly IndexField[],
-  conditions: readonly Condition[],
+  conditions: readonly FieldPathCondition[],
   text: CollationRules,
 ): readonly IndexBounds[] {
   const options = fields.map((field) => optionsOf(field, conditions, text));
@@ -53,7 +53,7 @@ export function indexBoundsOf(
 /** Returns the possible bounds on a field, with equalities first. */
 function optionsOf(
   { path, isMultikey, arrayDepth }: IndexField,
-  conditions: readonly Condition[],
+  conditions: readonly FieldPathCondition[],
   { collation, skipsText }: CollationRules,
 ): readonly FieldBounds[] {
   const options: FieldBounds[] = [];
@@ -79,7 +79,7 @@ function optionsOf(
  * Returns the key ranges of a condition. They are cached, because a long $in would otherwise be
  * converted again for each index and each $or branch.
  */
-function rangesFor(condition: Condition, field: IndexFieldTraits): KeyRanges | undefined {
+function rangesFor(condition: FieldPathCondition, field: IndexFieldTraits): KeyRanges | undefined {
   const { collation, skipsText, isScalar } = field;
   if (collation !== undefined || skipsText === true) return keyRangesOf(condition.node, field);
   if (isScalar === true) return (condition.scalarKeys ??= keyRangesOf(condition.node, field));
@@ -92,7 +92,7 @@ function rangesFor(condition: Condition, field: IndexFieldTraits): KeyRanges | u
  */
 function isSameValue(
   { conditions }: FieldBounds,
-  { path, element }: Condition,
+  { path, element }: FieldPathCondition,
   arrayDepth = path.split(".").length,
 ): boolean {
   if (element === undefined || conditions[0]?.element !== element) return false;
@@ -128,7 +128,9 @@ function sharedPath(a: string, b: string): string {
  * expression. The predicate accepts keys that it cannot decode. The field must have no arrays and
  * no collation.
  */
-export function keyTestOf(conditions: readonly Condition[]): ((key: Key) => boolean) | undefined {
+export function compileIndexKeyPredicate(
+  conditions: readonly FieldPathCondition[],
+): ((key: Key) => boolean) | undefined {
   const filters = conditions
     .map(({ node }) => node)
     .filter(needsValue)

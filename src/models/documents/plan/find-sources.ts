@@ -3,15 +3,15 @@
  */
 import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
-import { compiledBucketOf } from "../bucket-rules.ts";
-import type { CompiledIndex } from "../bucket-rules.ts";
+import { compiledRulesOfBucket } from "../bucket-rules.ts";
+import type { CompiledIndexRules } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
-import { indexAccessPaths, primaryAccessPath } from "./access-path.ts";
+import { indexAccessPaths, idOrderAccessPath } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
-import { conditionsOf } from "./conditions.ts";
-import type { Disjunction, Condition, Conditions } from "./conditions.ts";
+import { collectFilterConditions } from "./conditions.ts";
+import type { Disjunction, FieldPathCondition, FilterConditions } from "./conditions.ts";
 import { textAndGeoAccessPaths } from "./search-paths.ts";
-import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
+import { hasSortKeys, allCandidatesMatchFilter, isInSortOrder } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
 /**
@@ -26,15 +26,15 @@ const BRANCH_SOURCES_MAX = 4;
 
 const nothing: CandidateSource = { kind: "union", parts: [] };
 
-export class SourceFinder {
-  readonly #indexes: readonly CompiledIndex[];
-  readonly #searches: readonly CompiledIndex[];
+export class CandidateSourceFinder {
+  readonly #indexes: readonly CompiledIndexRules[];
+  readonly #searches: readonly CompiledIndexRules[];
   readonly #context: QueryContext | undefined;
   readonly #stopAt = cpuWorkMeter.done + WORK_MAX;
 
   constructor(bucket: Bucket, context: QueryContext | undefined) {
-    this.#indexes = compiledBucketOf(bucket).indexes;
-    this.#searches = compiledBucketOf(bucket).searches;
+    this.#indexes = compiledRulesOfBucket(bucket).indexes;
+    this.#searches = compiledRulesOfBucket(bucket).searches;
     this.#context = context;
   }
 
@@ -42,7 +42,10 @@ export class SourceFinder {
    * Returns the sources for a query, the most promising first. If `own` is given, an access path
    * must use at least one of those conditions.
    */
-  sourcesOf(wanted: QueryRequirements, own?: readonly Condition[]): readonly CandidateSource[] {
+  sourcesOf(
+    wanted: QueryRequirements,
+    own?: readonly FieldPathCondition[],
+  ): readonly CandidateSource[] {
     const { conditions } = wanted;
     if (conditions.isImpossible) return [nothing];
     const paths = this.#pathsOf(wanted).filter((path) => own === undefined || uses(path, own));
@@ -61,7 +64,7 @@ export class SourceFinder {
   /** Returns the access paths that exclude at least some documents. */
   #pathsOf(wanted: QueryRequirements): AccessPath[] {
     const { all } = wanted.conditions;
-    const paths = all.some(({ path }) => path === "_id") ? [primaryAccessPath(wanted)] : [];
+    const paths = all.some(({ path }) => path === "_id") ? [idOrderAccessPath(wanted)] : [];
     for (const rules of this.#indexes) {
       const first = rules.index.fields[0]?.path;
       const isBounded = all.some(({ path }) => path === first);
@@ -85,8 +88,8 @@ export class SourceFinder {
     const found: (readonly CandidateSource[])[] = [];
     for (const branch of branches) {
       if (++cpuWorkMeter.done > this.#stopAt) return [];
-      const own = conditionsOf(branch, { context: this.#context, element });
-      const conditions: Conditions = {
+      const own = collectFilterConditions(branch, { context: this.#context, element });
+      const conditions: FilterConditions = {
         all: [...own.all, ...outer.all],
         choices: own.choices,
         searches: own.searches,
@@ -125,7 +128,8 @@ function unionsOf(branches: readonly (readonly CandidateSource[])[]): readonly C
 
 function shortestOf(sources: readonly CandidateSource[]): CandidateSource {
   const [first = nothing] = sources;
-  const isExact = first.kind === "path" && first.path.checks.length === 0 && isCovered(first);
+  const isExact =
+    first.kind === "path" && first.path.checks.length === 0 && allCandidatesMatchFilter(first);
   if (sources.length === 1 || isExact) return first;
   return { kind: "shortest", parts: sources.slice(0, BRANCH_SOURCES_MAX) };
 }
@@ -163,13 +167,13 @@ function servesSort({ order, rangeOrder, sortParts }: AccessPath): number {
 }
 
 /** Returns whether the access path depends on any of the conditions of an $or branch. */
-function uses({ fields, rules }: AccessPath, conditions: readonly Condition[]): boolean {
+function uses({ fields, rules }: AccessPath, conditions: readonly FieldPathCondition[]): boolean {
   if (conditions.some(({ path }) => fields.some((field) => field.path === path))) return true;
   // The conditions may be the reason why a sparse or partial index is usable.
   return lacksDocuments(rules) && conditions.length > 0;
 }
 
-function lacksDocuments(rules: CompiledIndex | undefined): boolean {
+function lacksDocuments(rules: CompiledIndexRules | undefined): boolean {
   return rules !== undefined && (rules.index.isSparse || rules.index.partialFilter !== undefined);
 }
 

@@ -6,27 +6,31 @@ import { bsonTypes, isDocument, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { conditionsOf } from "./conditions.ts";
-import type { Condition, Conditions } from "./conditions.ts";
+import { collectFilterConditions } from "./conditions.ts";
+import type { FieldPathCondition, FilterConditions } from "./conditions.ts";
 import type { CollationRules } from "./field-bounds.ts";
-import { includesMissing, isCollationIndependent, keyRangesOf } from "./key-ranges.ts";
+import { rangesIncludeMissingValue, isCollationIndependent, keyRangesOf } from "./key-ranges.ts";
 
-const parsed = new WeakMap<BsonDocument, Conditions>();
+const parsed = new WeakMap<BsonDocument, FilterConditions>();
 
 /** Returns true if the query provably implies the partial filter. If in doubt, it returns false. */
 export function impliesPartialFilter(
-  query: Conditions,
+  query: FilterConditions,
   partialFilter: BsonDocument,
   text: CollationRules,
 ): boolean {
   const partial = getOrCreate(parsed, partialFilter, () => {
-    return conditionsOf(compileFilter(partialFilter, { now: 0 }).node);
+    return collectFilterConditions(compileFilter(partialFilter, { now: 0 }).node);
   });
   return impliesAll(query, partial, text);
 }
 
-function impliesAll(query: Conditions, partial: Conditions, text: CollationRules): boolean {
-  const isImplied = (wanted: Condition): boolean => {
+function impliesAll(
+  query: FilterConditions,
+  partial: FilterConditions,
+  text: CollationRules,
+): boolean {
+  const isImplied = (wanted: FieldPathCondition): boolean => {
     return query.all.some(({ path, node }) => {
       return path === wanted.path && impliesNode(node, wanted.node, text);
     });
@@ -36,7 +40,7 @@ function impliesAll(query: Conditions, partial: Conditions, text: CollationRules
     !partial.isImpossible &&
     partial.all.every(isImplied) &&
     partial.choices.every(({ branches }) => {
-      return branches.some((branch) => impliesAll(query, conditionsOf(branch), text));
+      return branches.some((branch) => impliesAll(query, collectFilterConditions(branch), text));
     })
   );
 }
@@ -48,7 +52,7 @@ function impliesNode(given: FilterNode, wanted: FilterNode, text: CollationRules
   if (accepted !== undefined) return accepted.some((each) => impliesNode(given, each, text));
   if (wanted.kind === "exists") {
     const ranges = keyRangesOf(given, { isTopLevel: !wanted.path.includes(".") });
-    return given.kind === "exists" || (ranges !== undefined && !includesMissing(ranges));
+    return given.kind === "exists" || (ranges !== undefined && !rangesIncludeMissingValue(ranges));
   }
   if (wanted.kind === "type") return hasType(given, wanted.types);
   if (given.kind !== "compare" || wanted.kind !== "compare") return false;

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonValues } from "../../../../test/support/bson-values.ts";
 import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
-import { keyPrefix } from "./key-prefix.ts";
+import { orderedKeyPrefix } from "./key-prefix.ts";
 
-test("keyPrefix() is the beginning of encodeOrderedKey()", () => {
+test("orderedKeyPrefix() is the beginning of encodeOrderedKey()", () => {
   fc.assert(
     fc.property(bsonValues(), fc.integer({ min: 1, max: 60 }), (value, length) => {
       for (const each of [
@@ -16,7 +16,7 @@ test("keyPrefix() is the beginning of encodeOrderedKey()", () => {
           ["b", [value]],
         ]),
       ]) {
-        assert.equal(keyPrefix(each, length), encodeOrderedKey(each).slice(0, length));
+        assert.equal(orderedKeyPrefix(each, length), encodeOrderedKey(each).slice(0, length));
       }
     }),
   );

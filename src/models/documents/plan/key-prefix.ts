@@ -12,7 +12,7 @@ import {
 import type { BsonValue } from "../../../bson/types.ts";
 
 /** Returns encodeOrderedKey(value).slice(0, length) without computing the whole key. */
-export function keyPrefix(value: BsonValue, length: number): Key {
+export function orderedKeyPrefix(value: BsonValue, length: number): Key {
   if (!isDocumentOrArray(value)) {
     return encodeOrderedKey(typeof value === "string" ? value.slice(0, length) : value).slice(
       0,
@@ -22,7 +22,7 @@ export function keyPrefix(value: BsonValue, length: number): Key {
   let parts = "";
   for (const [name, each] of value.entries()) {
     if (parts.length >= length) break;
-    const key = keyPrefix(each, length - parts.length);
+    const key = orderedKeyPrefix(each, length - parts.length);
     parts += typeof name === "string" ? orderedKeyOfField(name, key) : key;
   }
   return orderedKeyOfContainer(value, [parts]).slice(0, length);

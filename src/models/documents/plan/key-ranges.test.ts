@@ -7,7 +7,12 @@ import { toDescendingKey, encodeOrderedKey } from "../../../bson/ordered-key.ts"
 import { BsonDate, BsonRegex, maxKey, minKey, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { intersectKeyRanges, invertRanges, mergeRanges, keyRangesOf } from "./key-ranges.ts";
+import {
+  intersectKeyRanges,
+  invertRangeKeyEncoding,
+  mergeRanges,
+  keyRangesOf,
+} from "./key-ranges.ts";
 import type { RowRange } from "../rows.ts";
 
 const isIn = (key: string, ranges: readonly RowRange[]): boolean => {
@@ -48,7 +53,7 @@ test("keyRangesOf() includes all matching values, and exact ranges include no ot
         else if (found.isExact) assert.ok(!isFound, shown);
         const isInOther = isIn(
           toDescendingKey(encodeOrderedKey(other)),
-          invertRanges(found.ranges),
+          invertRangeKeyEncoding(found.ranges),
         );
         assert.equal(isInOther, isFound, `${shown} in the opposite order`);
         looked++;

@@ -20,7 +20,7 @@ import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { isSlowToCompare } from "../../../mql/pipeline/group-key.ts";
 import { INDEX_KEY_BYTES_MAX } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
-import { keyPrefix } from "./key-prefix.ts";
+import { orderedKeyPrefix } from "./key-prefix.ts";
 
 export interface KeyRanges {
   /** The ranges, which are sorted and disjoint. */
@@ -113,7 +113,7 @@ function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRan
   const keyOf = (value: BsonValue): Key => {
     if (!isSlowToCompare(value)) return encodeOrderedKey(value);
     arePoints = false;
-    return keyPrefix(value, INDEX_KEY_BYTES_MAX);
+    return orderedKeyPrefix(value, INDEX_KEY_BYTES_MAX);
   };
   for (const value of values) {
     if (slowLength > SLOW_KEYS_LENGTH_MAX) return undefined;
@@ -288,7 +288,7 @@ function classRanges(classes: readonly number[], field: IndexFieldTraits): KeyRa
 }
 
 /** Whether missing values can be in the ranges. */
-export function includesMissing({ ranges }: KeyRanges): boolean {
+export function rangesIncludeMissingValue({ ranges }: KeyRanges): boolean {
   return ranges.some(({ start, end }) => start <= missingValueKey && missingValueKey < end);
 }
 
@@ -309,7 +309,7 @@ export function intersectKeyRanges(a: KeyRanges, b: KeyRanges): KeyRanges {
 }
 
 /** Converts ranges to the key encoding of a descending field. */
-export function invertRanges(ranges: readonly RowRange[]): readonly RowRange[] {
+export function invertRangeKeyEncoding(ranges: readonly RowRange[]): readonly RowRange[] {
   return ranges
     .map(({ start, end }) => ({
       start: prefixEnd(toDescendingKey(end)),
@@ -319,10 +319,10 @@ export function invertRanges(ranges: readonly RowRange[]): readonly RowRange[] {
 }
 
 /**
- * Works like invertRanges(), but each point starts at its exact key, so more fields can be
- * appended.
+ * Works like invertRangeKeyEncoding(), but each point starts at its exact key, so more fields can
+ * be appended.
  */
 export function toDescendingRanges({ ranges, arePoints }: KeyRanges): readonly RowRange[] {
-  if (!arePoints) return invertRanges(ranges);
+  if (!arePoints) return invertRangeKeyEncoding(ranges);
   return ranges.map(({ start }) => point(toDescendingKey(start))).toReversed();
 }

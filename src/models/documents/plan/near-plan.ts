@@ -11,29 +11,29 @@ import type { Filter } from "../../../mql/filter/filter.ts";
 import { isNearCondition, parseNear } from "../../../mql/filter/geo/near-distance.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
-import type { CompiledIndex } from "../bucket-rules.ts";
-import { idKeyOf } from "../bucket-writer.ts";
+import type { CompiledIndexRules } from "../bucket-rules.ts";
+import { documentIdKey } from "../bucket-writer.ts";
 import { indexEntryPrefix } from "../rows.ts";
 import { GeoKeyExtractor } from "../search/geo-keys.ts";
 import { nearestDocuments } from "../search/nearest-documents.ts";
-import type { NearSearch } from "../search/nearest-documents.ts";
+import type { GeoNearSearch } from "../search/nearest-documents.ts";
 import { indexHasAllMatches } from "./access-path.ts";
 import type { QueryRequirements } from "./access-path.ts";
 import { ROWS_PER_YIELD } from "./competing-sources.ts";
-import type { ReadContext } from "./read-entries.ts";
+import type { BucketReadContext } from "./read-entries.ts";
 import { searchConditionsOf } from "./search-paths.ts";
-import { entriesOfSource, LOOK_AHEAD_ENTRIES } from "./source.ts";
+import { entriesOfSource, READ_AHEAD_ENTRIES_PER_MISS } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
 export interface NearPlan {
   readonly kind: "near";
-  readonly rules: CompiledIndex;
-  readonly search: NearSearch;
+  readonly rules: CompiledIndexRules;
+  readonly search: GeoNearSearch;
   /** The candidate sources for the conditions other than $near. */
   readonly others: readonly CandidateSource[];
 }
 
-export interface NearQueryContext extends ReadContext {
+export interface NearQueryContext extends BucketReadContext {
   readonly filter: Filter;
   readonly examine: (idKey: Key) => Steps<Buffer>;
   /** Yields the matching documents of a source. */
@@ -43,7 +43,7 @@ export interface NearQueryContext extends ReadContext {
 
 /** Plans a $near query. Returns undefined if there is no $near or no suitable index. */
 export function planNearQuery(
-  indexes: readonly CompiledIndex[],
+  indexes: readonly CompiledIndexRules[],
   wanted: QueryRequirements,
   sourcesOf: (others: QueryRequirements) => readonly CandidateSource[],
 ): NearPlan | undefined {
@@ -71,24 +71,24 @@ export function planNearQuery(
   return { kind: "near", ...best, others };
 }
 
-export function* documentsByDistance(plan: NearPlan, host: NearQueryContext): Steps<Buffer> {
-  const { filter } = host;
+export function* documentsByDistance(plan: NearPlan, context: NearQueryContext): Steps<Buffer> {
+  const { filter } = context;
   let credit = 0;
   function* examine(idKey: Key): Steps<Buffer> {
     let isMatch = false;
-    for (const step of host.examine(idKey)) {
+    for (const step of context.examine(idKey)) {
       isMatch ||= step !== undefined;
       yield step;
     }
-    if (!isMatch) credit += LOOK_AHEAD_ENTRIES;
+    if (!isMatch) credit += READ_AHEAD_ENTRIES_PER_MISS;
   }
   const lanes = plan.others.map((source) => {
-    return { source, entries: entriesOfSource(source, host)[Symbol.iterator]() };
+    return { source, entries: entriesOfSource(source, context)[Symbol.iterator]() };
   });
   let shortest: CandidateSource | undefined;
   let last: Buffer | undefined;
   try {
-    const scan = { ...host, examine, distanceOf: must(filter.distance) };
+    const scan = { ...context, examine, distanceOf: must(filter.distance) };
     for (const document of nearestDocuments(plan.search, scan)) {
       last = document ?? last;
       yield document;
@@ -101,7 +101,8 @@ export function* documentsByDistance(plan: NearPlan, host: NearQueryContext): St
   } finally {
     for (const { entries } of lanes) entries.return?.();
   }
-  if (shortest !== undefined) yield* host.sort(after(last, host.documentsOf(shortest), filter));
+  if (shortest !== undefined)
+    yield* context.sort(after(last, context.documentsOf(shortest), filter));
 }
 
 /** Yields the documents that nearestDocuments() would return after `last`. */
@@ -109,10 +110,10 @@ function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filt
   if (last === undefined) return yield* documents;
   const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;
   const distance = yield* computeYieldingIfSlow(distanceOf, last);
-  const idKey = idKeyOf(last);
+  const idKey = documentIdKey(last);
   const isLater = (document: Buffer): boolean => {
     const own = distanceOf(document);
-    return own > distance || (own === distance && idKeyOf(document) > idKey);
+    return own > distance || (own === distance && documentIdKey(document) > idKey);
   };
   for (const document of documents) {
     yield document && (yield* computeYieldingIfSlow(isLater, document)) ? document : undefined;

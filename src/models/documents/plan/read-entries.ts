@@ -4,24 +4,29 @@ import { partitionPoint } from "../../../base/partition-point.ts";
 import { toDescendingKey } from "../../../bson/ordered-key.ts";
 import { endOfOrderedKey } from "../../../bson/split-key.ts";
 import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
-import { documentRowPrefix, indexEntryPrefix, ROW_PREFIX_BYTES, idKeyOffset } from "../rows.ts";
+import {
+  documentRowPrefix,
+  indexEntryPrefix,
+  ROW_PREFIX_BYTES,
+  idKeyOffsetInIndexEntry,
+} from "../rows.ts";
 import type { RowRange } from "../rows.ts";
-import type { AccessPath, EntryCheck } from "./access-path.ts";
+import type { AccessPath, IndexEntryFieldCheck } from "./access-path.ts";
 import { prefixEnd } from "./key-ranges.ts";
 
 /** The number of rows that take about as long to read as seeking with a new cursor. */
 const SEEK_ROWS = 8;
 
 /** The numbers of index keys and documents examined, which explain reports. */
-export interface ReadCounts {
+export interface ExaminedCounts {
   keys: number;
   documents: number;
 }
 
-export interface ReadContext {
+export interface BucketReadContext {
   readonly view: ReadView;
   readonly bucketId: number;
-  readonly counts: ReadCounts;
+  readonly counts: ExaminedCounts;
 }
 
 export interface CandidateEntry {
@@ -42,7 +47,7 @@ export type CandidateEntries = Iterable<CandidateEntry | undefined>;
 /** Yields the entries of an access path. Set `hasSortKeys` if they will be merged or sorted. */
 export function* scanAccessPath(
   path: AccessPath,
-  reading: ReadContext,
+  reading: BucketReadContext,
   hasSortKeys = false,
 ): CandidateEntries {
   const { rules, ranges, order, checks } = path;
@@ -51,7 +56,9 @@ export function* scanAccessPath(
   for (const { start, end } of order === "reverse" ? ranges.toReversed() : ranges) {
     const span = { start: head + start, end: head + end };
     const rows =
-      checks.length > 0 ? rowsPassingChecks(path, span, reading) : rowsInRange(path, span, reading);
+      checks.length > 0
+        ? rowsPassingEntryChecks(path, span, reading)
+        : rowsInRange(path, span, reading);
     let isEmpty = true;
     for (const row of rows) {
       isEmpty = false;
@@ -61,7 +68,9 @@ export function* scanAccessPath(
         continue;
       }
       const [key] = row;
-      const idKey = key.slice(rules === undefined ? ROW_PREFIX_BYTES : idKeyOffset(key, row[1]));
+      const idKey = key.slice(
+        rules === undefined ? ROW_PREFIX_BYTES : idKeyOffsetInIndexEntry(key, row[1]),
+      );
       yield { idKey, sortKey: hasSortKeys ? sortKeyOf(key, path) : undefined };
     }
     if (isEmpty && ranges.length > 1) yield undefined;
@@ -72,7 +81,7 @@ export function* scanAccessPath(
 export function rowsInRange(
   path: AccessPath,
   span: RowRange & Pick<RangeOptions, "where">,
-  { view }: ReadContext,
+  { view }: BucketReadContext,
 ): Iterable<Row> {
   if (path.rules !== undefined || path.pointFields === 0) {
     const { start, end, where } = span;
@@ -86,10 +95,10 @@ export function rowsInRange(
  * Yields the rows that pass the entry checks, and seeks past long runs of rows that cannot pass.
  * The consumer can also seek by passing a key to next().
  */
-export function* rowsPassingChecks(
+export function* rowsPassingEntryChecks(
   path: AccessPath,
   span: RowRange,
-  reading: ReadContext,
+  reading: BucketReadContext,
 ): Generator<Row | undefined, void, Key | undefined> {
   const isReversed = path.order === "reverse";
   let { start, end } = span;
@@ -140,7 +149,7 @@ function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
  */
 function nextRange(
   key: Key,
-  { ranges }: EntryCheck,
+  { ranges }: IndexEntryFieldCheck,
   isReversed: boolean,
 ): true | RowRange | undefined {
   if (ranges === undefined) return true;

@@ -8,7 +8,7 @@ import {
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { BucketCatalog } from "../catalog.ts";
 import { choosePlan } from "./choose-plan.ts";
-import { executeReadPlan, idKeysOf } from "./scan.ts";
+import { executeReadPlan, candidateIdKeys } from "./scan.ts";
 
 test("scans pause and return each document once", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
@@ -32,7 +32,7 @@ test("scans pause and return each document once", async () => {
     assert.equal(rows.length, expected);
     assert.equal(found.length > rows.length, expected > 100);
     if (read.kind !== "path" || !read.path.isCovered) continue;
-    const steps = [...idKeysOf(read, { view, bucketId: bucket.id, counts })];
+    const steps = [...candidateIdKeys(read, { view, bucketId: bucket.id, counts })];
     assert.equal(steps.filter((each) => each !== undefined).length, expected);
   }
   await engine.close();

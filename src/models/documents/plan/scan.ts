@@ -14,8 +14,8 @@ import {
   unfinished,
 } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
-import { viewForFilter } from "../query-views.ts";
-import type { FilteredRead } from "../query-views.ts";
+import { conflictViewForFilter } from "../query-views.ts";
+import type { FilteredBucketQuery } from "../query-views.ts";
 import { documentRowPrefix } from "../rows.ts";
 import type { AccessPath } from "./access-path.ts";
 import { documentsByDistance } from "./near-plan.ts";
@@ -23,13 +23,13 @@ import type { NearPlan } from "./near-plan.ts";
 import { CompetingSourcesScan, ROWS_PER_YIELD } from "./competing-sources.ts";
 import type { CompetingSourcesPlan } from "./competing-sources.ts";
 import { rowsInRange } from "./read-entries.ts";
-import type { ReadContext } from "./read-entries.ts";
+import type { BucketReadContext } from "./read-entries.ts";
 import { entriesOfSource, mayRepeatDocuments } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
-export type { ReadCounts } from "./read-entries.ts";
+export type { ExaminedCounts } from "./read-entries.ts";
 
-export interface ScanContext extends ReadContext, FilteredRead {
+export interface ScanContext extends BucketReadContext, FilteredBucketQuery {
   /** Sorts documents. A sorted plan falls back to this if it gives up on index order. */
   readonly sort?: ((documents: Steps<Buffer>) => Steps<Buffer>) | undefined;
 }
@@ -43,7 +43,7 @@ export type ReadPlan =
 
 /** Yields each document that matches the scan exactly once. */
 export function executeReadPlan(plan: ReadPlan, given: ScanContext): Steps<Buffer> {
-  const scan = withConflictsOnMatchesOnly(given);
+  const scan = narrowReadSetToMatches(given);
   if (plan.kind === "race") return createCompetingSourcesScan(plan, scan).documents();
   if (plan.kind === "near") {
     return documentsByDistance(plan, {
@@ -58,14 +58,14 @@ export function executeReadPlan(plan: ReadPlan, given: ScanContext): Steps<Buffe
   if (plan.kind === "path" && plan.path.rules === undefined) {
     return throughDocuments(plan.path, scan);
   }
-  return documentsByIdKeys(idKeysOf(plan, scan), scan);
+  return documentsByIdKeys(candidateIdKeys(plan, scan), scan);
 }
 
 /**
  * Returns a scan whose reads, in a transaction, conflict only with writes of matching documents.
  */
-export function withConflictsOnMatchesOnly(scan: ScanContext): ScanContext {
-  const view = viewForFilter(scan.view, scan);
+export function narrowReadSetToMatches(scan: ScanContext): ScanContext {
+  const view = conflictViewForFilter(scan.view, scan);
   return view === scan.view ? scan : { ...scan, view };
 }
 
@@ -153,7 +153,7 @@ export function* documentsByIdKeys(ids: Steps<Key>, scan: ScanContext): Steps<Bu
 }
 
 /** Yields the distinct id keys of a source's candidates without reading any document. */
-export function* idKeysOf(source: CandidateSource, reading: ReadContext): Steps<Key> {
+export function* candidateIdKeys(source: CandidateSource, reading: BucketReadContext): Steps<Key> {
   const seen = mayRepeatDocuments(source) ? new Set<Key>() : undefined;
   let steps = 0;
   for (const entry of entriesOfSource(source, reading)) {

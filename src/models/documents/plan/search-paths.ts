@@ -1,11 +1,11 @@
 /** Access paths through text and geo indexes, for $text, $geoWithin and $geoIntersects. */
-import type { CompiledIndex } from "../bucket-rules.ts";
+import type { CompiledIndexRules } from "../bucket-rules.ts";
 import type { SearchConditions } from "../search/entry-groups.ts";
 import { indexHasAllMatches } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
 
 export function textAndGeoAccessPaths(
-  indexes: readonly CompiledIndex[],
+  indexes: readonly CompiledIndexRules[],
   wanted: QueryRequirements,
 ): readonly AccessPath[] {
   if (wanted.conditions.searches.length === 0) return [];

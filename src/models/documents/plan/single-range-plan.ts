@@ -10,7 +10,7 @@ import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
-import { compiledBucketOf } from "../bucket-rules.ts";
+import { compiledRulesOfBucket } from "../bucket-rules.ts";
 import type { Bucket, Index } from "../bucket.ts";
 import {
   documentRowPrefix,
@@ -19,10 +19,15 @@ import {
   ID_KEY_KEPT_PREFIX_BYTES,
 } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
-import { prefixEnd, intersectKeyRanges, invertRanges, keyRangesOf } from "./key-ranges.ts";
+import {
+  prefixEnd,
+  intersectKeyRanges,
+  invertRangeKeyEncoding,
+  keyRangesOf,
+} from "./key-ranges.ts";
 import type { KeyRanges } from "./key-ranges.ts";
 
-export interface SingleRangeRequest {
+export interface SingleRangePlanRequest {
   readonly filter?: BsonDocument | undefined;
   readonly sort?: BsonDocument | undefined;
   readonly hint?: string | BsonDocument | undefined;
@@ -40,38 +45,43 @@ export interface SingleRangePlan {
 
 export function trySingleRangePlan(
   bucket: Bucket,
-  request: SingleRangeRequest,
+  request: SingleRangePlanRequest,
 ): SingleRangePlan | undefined {
   const { filter, sort, hint } = request;
   const sorted = sort === undefined || sort.size === 0 ? undefined : onlyField(sort);
   if (sorted === null || bucket.settings.collation !== undefined) return undefined;
-  const asked = filter === undefined || filter.size === 0 ? undefined : onlyField(filter);
-  if (asked === null) return undefined;
-  const path = asked?.[0] ?? sorted?.[0];
+  const filterField = filter === undefined || filter.size === 0 ? undefined : onlyField(filter);
+  if (filterField === null) return undefined;
+  const path = filterField?.[0] ?? sorted?.[0];
   if (path === undefined || path.startsWith("$")) return undefined;
   if (sorted !== undefined && sorted[0] !== path) return undefined;
   const direction = sorted === undefined ? 1 : sorted[1];
   if (direction !== 1 && direction !== -1) return undefined;
   const isForward = direction === 1;
-  if (path === "_id") return hint === undefined ? byId(bucket, asked?.[1], isForward) : undefined;
-  const index = compiledBucketOf(bucket).plainIndexOn(path);
+  if (path === "_id")
+    return hint === undefined ? byId(bucket, filterField?.[1], isForward) : undefined;
+  const index = compiledRulesOfBucket(bucket).plainIndexOn(path);
   if (index === undefined || (hint !== undefined && hint !== index.name)) return undefined;
   const head = indexEntryPrefix(index.id);
-  const place = { index, isReversed: isForward === (index.fields[0]?.isDescending ?? false) };
-  if (asked === undefined) {
-    return index.isSparse ? undefined : { ...place, start: head, end: prefixEnd(head) };
+  const indexScan = { index, isReversed: isForward === (index.fields[0]?.isDescending ?? false) };
+  if (filterField === undefined) {
+    return index.isSparse ? undefined : { ...indexScan, start: head, end: prefixEnd(head) };
   }
-  const range = rangeIn(asked[1], INDEX_KEY_KEPT_PREFIX_BYTES);
+  const range = rangeIn(filterField[1], INDEX_KEY_KEPT_PREFIX_BYTES);
   if (range === undefined) return undefined;
-  const [own = range] = index.fields[0]?.isDescending === true ? invertRanges([range]) : [range];
-  return { ...place, start: head + own.start, end: head + own.end };
+  const [own = range] =
+    index.fields[0]?.isDescending === true ? invertRangeKeyEncoding([range]) : [range];
+  return { ...indexScan, start: head + own.start, end: head + own.end };
 }
 
 /**
  * Returns a plan for each indexed equality in the filter. The caller must still check the filter on
  * the candidates. Returns no plans if the filter has expressions or a text or geo search.
  */
-export function equalityPlans(bucket: Bucket, filter: FilterNode): readonly SingleRangePlan[] {
+export function plansForIndexedEqualities(
+  bucket: Bucket,
+  filter: FilterNode,
+): readonly SingleRangePlan[] {
   const plans: SingleRangePlan[] = [];
   const add = (node: FilterNode): boolean => {
     if (node.kind === "and") return node.filters.every(add);
@@ -93,10 +103,11 @@ function isSimple(node: FilterNode): boolean {
 }
 
 function byValue(bucket: Bucket, path: string, value: BsonValue): SingleRangePlan | undefined {
-  const index = compiledBucketOf(bucket).plainIndexOn(path);
+  const index = compiledRulesOfBucket(bucket).plainIndexOn(path);
   const range = index && rangeIn(value, INDEX_KEY_KEPT_PREFIX_BYTES);
   if (index === undefined || range === undefined) return undefined;
-  const [own = range] = index.fields[0]?.isDescending === true ? invertRanges([range]) : [range];
+  const [own = range] =
+    index.fields[0]?.isDescending === true ? invertRangeKeyEncoding([range]) : [range];
   const head = indexEntryPrefix(index.id);
   const isOne = index.isUnique && index.fields.length === 1 && index.error === undefined;
   return { index, isReversed: false, start: head + own.start, end: head + own.end, isOne };
@@ -116,11 +127,11 @@ function byId(
 ): SingleRangePlan | undefined {
   if (bucket.hasLongIds) return undefined;
   const head = documentRowPrefix(bucket.id);
-  const place = { index: undefined, isReversed: !isForward };
-  if (condition === undefined) return { ...place, start: head, end: prefixEnd(head) };
+  const indexScan = { index: undefined, isReversed: !isForward };
+  if (condition === undefined) return { ...indexScan, start: head, end: prefixEnd(head) };
   const range = rangeIn(condition, ID_KEY_KEPT_PREFIX_BYTES);
   const isOne = isPlain(condition);
-  return range && { ...place, start: head + range.start, end: head + range.end, isOne };
+  return range && { ...indexScan, start: head + range.start, end: head + range.end, isOne };
 }
 
 /** Returns the key range that is exactly equivalent to the condition, if there is one. */

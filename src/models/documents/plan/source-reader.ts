@@ -10,7 +10,7 @@ import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { documentRowPrefix } from "../rows.ts";
 import { documentSortKey } from "./entry-order.ts";
-import type { CandidateEntry, ReadContext } from "./read-entries.ts";
+import type { CandidateEntry, BucketReadContext } from "./read-entries.ts";
 import {
   entriesOfSource,
   hasSortKeys,
@@ -50,7 +50,7 @@ export class CandidateSourceReader {
 
   constructor(
     source: CandidateSource,
-    reading: ReadContext,
+    reading: BucketReadContext,
     { isSorted, hasLimit }: CandidateSourceReaderOptions,
   ) {
     this.source = source;
@@ -92,7 +92,7 @@ export class CandidateSourceReader {
   }
 
   /** Sorts the buffered entries. Documents are read only for entries without a sort key. */
-  *sortEntries({ view, bucketId, counts }: ReadContext): Steps<never> {
+  *sortEntries({ view, bucketId, counts }: BucketReadContext): Steps<never> {
     this.isSortable = false;
     const sort = sortFieldsOfSource(this.source) ?? [];
     const head = documentRowPrefix(bucketId);

@@ -8,10 +8,10 @@ import type { SortField } from "../../../mql/sort-order.ts";
 import type { IndexField } from "../bucket.ts";
 import type { AccessPath } from "./access-path.ts";
 import { scanAccessPath } from "./read-entries.ts";
-import type { CandidateEntries, CandidateEntry, ReadContext } from "./read-entries.ts";
+import type { CandidateEntries, CandidateEntry, BucketReadContext } from "./read-entries.ts";
 
 /** The number of entries read ahead in each source for every non-matching document. */
-export const LOOK_AHEAD_ENTRIES = 6;
+export const READ_AHEAD_ENTRIES_PER_MISS = 6;
 /** The maximum number of entries that are buffered per source (about 20 MB). */
 export const BUFFERED_ENTRIES_MAX = 100_000;
 /** The maximum number of rows read ahead in a source whose checks reject most rows. */
@@ -26,7 +26,7 @@ interface Progress {
 }
 
 /** Whether a source has so few candidates that it is worth reading after another one has ended. */
-export function mayHaveFewerCandidates({ rows, found }: Progress, ended: Progress): boolean {
+export function isSourceWorthReadingFurther({ rows, found }: Progress, ended: Progress): boolean {
   const rowsMax = Math.min(
     ROWS_PER_SAVED_DOCUMENT * (ended.found - found),
     SELECTIVE_READ_AHEAD_ROWS_MAX,
@@ -68,10 +68,10 @@ export function hasSortKeys(source: CandidateSource): boolean {
 }
 
 /** Returns whether all candidates of the source are known to match the filter. */
-export function isCovered(source: CandidateSource): boolean {
+export function allCandidatesMatchFilter(source: CandidateSource): boolean {
   if (source.kind === "path") return source.path.isCovered;
   if (source.kind === "merge") return source.paths.every((path) => path.isCovered);
-  return source.parts.every(isCovered);
+  return source.parts.every(allCandidatesMatchFilter);
 }
 
 export function mayRepeatDocuments(source: CandidateSource): boolean {
@@ -80,7 +80,7 @@ export function mayRepeatDocuments(source: CandidateSource): boolean {
 
 export function entriesOfSource(
   source: CandidateSource,
-  reading: ReadContext,
+  reading: BucketReadContext,
   withSortKeys = false,
 ): CandidateEntries {
   if (source.kind === "path") return scanAccessPath(source.path, reading, withSortKeys);
@@ -109,9 +109,13 @@ function* merged(parts: readonly CandidateEntries[]): CandidateEntries {
   const heap = new Heap<MergedPart>(({ entry: a, place }, { entry: b, place: other }) => {
     return a.sortKey === b.sortKey ? place < other : (a.sortKey ?? "") < (b.sortKey ?? "");
   });
-  function* advance(rest: Iterator<CandidateEntry | undefined>, place: number): CandidateEntries {
+  function* advance(
+    rest: Iterator<CandidateEntry | undefined>,
+    sourceIndex: number,
+  ): CandidateEntries {
     for (let step = rest.next(); step.done !== true; step = rest.next()) {
-      if (step.value !== undefined) return heap.push({ rest, place, entry: step.value });
+      if (step.value !== undefined)
+        return heap.push({ rest, place: sourceIndex, entry: step.value });
       yield undefined;
     }
   }
@@ -143,7 +147,8 @@ function* shortestOf(parts: readonly CandidateEntries[]): CandidateEntries {
     for (let round = 1; round <= BUFFERED_ENTRIES_MAX; round++) {
       let isOpen = false;
       for (const part of racing) {
-        if (hasEnded && winner !== undefined && !mayHaveFewerCandidates(part, winner)) continue;
+        if (hasEnded && winner !== undefined && !isSourceWorthReadingFurther(part, winner))
+          continue;
         isOpen = true;
         const step = part.rest.next();
         part.rows++;
@@ -157,7 +162,9 @@ function* shortestOf(parts: readonly CandidateEntries[]): CandidateEntries {
       }
       if (!isOpen) break;
       if (!hasEnded) winner = racing.reduce((a, b) => (b.found < a.found ? b : a));
-      yield !hasEnded && round % LOOK_AHEAD_ENTRIES === 0 ? winner?.held.shift() : undefined;
+      yield !hasEnded && round % READ_AHEAD_ENTRIES_PER_MISS === 0
+        ? winner?.held.shift()
+        : undefined;
     }
     if (winner === undefined) return;
     const { rest, held } = winner;

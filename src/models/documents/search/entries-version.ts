@@ -9,7 +9,7 @@ import { TERM_EXTRACTION_VERSION } from "../../../mql/filter/text/words.ts";
 import { unicodeVersion } from "../../../ports/unicode-runtime.ts";
 
 /** Returns the current version for a text or geo key pattern, or undefined for other indexes. */
-export function entriesVersionOf(key: BsonDocument): string | undefined {
+export function searchIndexFormatVersion(key: BsonDocument): string | undefined {
   const kinds = [...key.values()];
   if (kinds.includes("text")) return `words ${TERM_EXTRACTION_VERSION}, unicode ${unicodeVersion}`;
   return kinds.includes("2dsphere") || kinds.includes("2d")

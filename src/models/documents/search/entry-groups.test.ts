@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { conjunctsOf } from "../../../mql/filter/document-rank.ts";
 import { parseFilter } from "../../../mql/filter/parse-filter.ts";
 import { documentOf, encodeObject } from "../../../../test/support/documents-fixture.ts";
-import { PrefixFieldGroups } from "./entry-groups.ts";
+import { IndexPrefixFieldGrouper } from "./entry-groups.ts";
 
-const groups = new PrefixFieldGroups(["a.b"]);
+const groups = new IndexPrefixFieldGrouper(["a.b"]);
 const documents = [{ a: { b: 1 } }, { a: { b: "x" } }, { a: 5 }, { a: [{ b: 2 }] }];
 
 function read(condition: unknown, hasCollation = false): readonly number[] | undefined {
@@ -19,7 +19,7 @@ function read(condition: unknown, hasCollation = false): readonly number[] | und
   );
 }
 
-test("PrefixFieldGroups selects the documents with the given value and the documents with arrays", () => {
+test("IndexPrefixFieldGrouper selects the documents with the given value and the documents with arrays", () => {
   assert.deepEqual(
     [read(1n), read(null), read({ $in: [1, "x"] })],
     [
@@ -30,7 +30,7 @@ test("PrefixFieldGroups selects the documents with the given value and the docum
   );
 });
 
-test("PrefixFieldGroups has no groups for a range, or for a string under a collation", () => {
+test("IndexPrefixFieldGrouper has no groups for a range, or for a string under a collation", () => {
   assert.deepEqual([read({ $gt: 1 }), read("x", true)], [undefined, undefined]);
   assert.deepEqual(read(1, true), [0, 3]);
 });

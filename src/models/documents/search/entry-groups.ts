@@ -17,7 +17,7 @@ import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/t
 import type { BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 
-export const ALL_DOCUMENTS_GROUP: Key = "\x00";
+export const ALL_DOCUMENTS_GROUP_KEY: Key = "\x00";
 const IRREGULAR_GROUP: Key = "\x01";
 const HASHED_GROUP: Key = "\x02";
 
@@ -30,7 +30,7 @@ export interface SearchConditions {
   readonly hasCollation: boolean;
 }
 
-export class PrefixFieldGroups {
+export class IndexPrefixFieldGrouper {
   readonly #paths: readonly string[];
   readonly #names: readonly (readonly Buffer[])[];
 
@@ -40,7 +40,7 @@ export class PrefixFieldGroups {
   }
 
   groupOf(document: Buffer): Key {
-    if (this.#names.length === 0) return ALL_DOCUMENTS_GROUP;
+    if (this.#names.length === 0) return ALL_DOCUMENTS_GROUP_KEY;
     const keys = this.#names.map((names) => keyAt(document, names));
     return keys.includes(undefined) ? IRREGULAR_GROUP : hashedGroup(keys.join(""));
   }
@@ -49,7 +49,7 @@ export class PrefixFieldGroups {
    * Returns the groups that can contain matches, or undefined if the conditions do not limit them.
    */
   groupsFor(conditions: SearchConditions): readonly Key[] | undefined {
-    if (this.#paths.length === 0) return [ALL_DOCUMENTS_GROUP];
+    if (this.#paths.length === 0) return [ALL_DOCUMENTS_GROUP_KEY];
     let keys: readonly Key[] = [""];
     for (const path of this.#paths) {
       const values = valuesFor(path, conditions);

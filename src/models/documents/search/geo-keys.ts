@@ -5,7 +5,7 @@
  *   several cells in this field and otherwise 00
  *
  * In a compound index, each cell is stored both in the document's group and in
- * `ALL_DOCUMENTS_GROUP`.
+ * `ALL_DOCUMENTS_GROUP_KEY`.
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, encodeKeyU8 } from "../../../base/key.ts";
@@ -23,9 +23,9 @@ import type { Index } from "../bucket.ts";
 import { GeoFieldValidator } from "../geo-field-validator.ts";
 import type { RowRange } from "../rows.ts";
 import { geoIndexesOf, coordinateRangeOf2dIndex } from "../search-definition.ts";
-import { ALL_DOCUMENTS_GROUP, PrefixFieldGroups } from "./entry-groups.ts";
+import { ALL_DOCUMENTS_GROUP_KEY, IndexPrefixFieldGrouper } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
-import { createFieldsEqualTest } from "./same-fields.ts";
+import { createFieldsEqualPredicate } from "./same-fields.ts";
 
 /**
  * The maximum number of line and polygon cells per document. They are much slower to compute than
@@ -48,7 +48,7 @@ export interface GeoField {
 export class GeoKeyExtractor {
   readonly fields: readonly GeoField[];
   readonly hasSameSource: (a: Buffer, b: Buffer) => boolean;
-  readonly #groups: PrefixFieldGroups;
+  readonly #groups: IndexPrefixFieldGrouper;
   readonly #checks: readonly GeoFieldValidator[];
 
   constructor(index: Index) {
@@ -59,9 +59,9 @@ export class GeoKeyExtractor {
       return { path, kind, space, head: encodeKeyU8(at), placesOf: createLocationFinder(path) };
     });
     const prefix = fields[0]?.prefix ?? [];
-    this.#groups = new PrefixFieldGroups(prefix);
+    this.#groups = new IndexPrefixFieldGrouper(prefix);
     this.#checks = GeoFieldValidator.of([index]);
-    this.hasSameSource = createFieldsEqualTest([...prefix, ...fields.map(({ path }) => path)]);
+    this.hasSameSource = createFieldsEqualPredicate([...prefix, ...fields.map(({ path }) => path)]);
   }
 
   keysOf(document: Buffer): readonly Key[] {
@@ -71,8 +71,8 @@ export class GeoKeyExtractor {
       const cells = cellsOf(document, field);
       for (const cell of cells) {
         const end = cellKey(cell) + (cells.length > 1 ? MULTI_CELL_MARKER : ONE_CELL);
-        keys.push(field.head + ALL_DOCUMENTS_GROUP + end);
-        if (group !== ALL_DOCUMENTS_GROUP) keys.push(field.head + group + end);
+        keys.push(field.head + ALL_DOCUMENTS_GROUP_KEY + end);
+        if (group !== ALL_DOCUMENTS_GROUP_KEY) keys.push(field.head + group + end);
       }
     }
     return keys;
@@ -84,7 +84,7 @@ export class GeoKeyExtractor {
 
   /** Returns the key prefixes that a search on this geo field must read. */
   prefixesFor({ head }: GeoField, conditions: SearchConditions): readonly Key[] {
-    const groups = this.#groups.groupsFor(conditions) ?? [ALL_DOCUMENTS_GROUP];
+    const groups = this.#groups.groupsFor(conditions) ?? [ALL_DOCUMENTS_GROUP_KEY];
     return groups.map((group) => head + group).sort();
   }
 
@@ -120,8 +120,8 @@ function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly Cell
   // Duplicate cells are counted, because they take as long to compute as new cells.
   let count = 0;
   let shapeCells = 0;
-  for (const place of placesOf(document)) {
-    const own = space.cellsOf(place);
+  for (const geometry of placesOf(document)) {
+    const own = space.cellsOf(geometry);
     for (const cell of own) cells.add(cell);
     count += own.length;
     shapeCells += own.filter((cell) => !isLeafCell(cell)).length;

@@ -15,8 +15,8 @@ import { loadS2 } from "../../../mql/filter/search-packages.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { documentAt } from "../bucket-writer.ts";
-import { idKeyOffset } from "../rows.ts";
+import { readDocumentByIdKey } from "../bucket-writer.ts";
+import { idKeyOffsetInIndexEntry } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { cellSubtreeRange, isLeafCell, cellKeyRange, MULTI_CELL_MARKER } from "./geo-keys.ts";
 import type { GeoField } from "./geo-keys.ts";
@@ -24,7 +24,7 @@ import type { GeoField } from "./geo-keys.ts";
 /** A cell with more entries than this is split into its children. */
 const CELL_ENTRIES_MAX = 16;
 
-export interface NearSearch {
+export interface GeoNearSearch {
   readonly field: GeoField;
   /** The row key prefixes to search. The cell id follows each prefix. */
   readonly heads: readonly Key[];
@@ -32,7 +32,7 @@ export interface NearSearch {
   readonly reach: (cell: CellId) => DistanceBounds;
 }
 
-export interface NearScan {
+export interface NearScanContext {
   readonly view: ReadView;
   readonly bucketId: number;
   /**
@@ -51,18 +51,18 @@ interface Item {
   readonly cell: CellId | undefined;
 }
 
-export function nearestDocuments(search: NearSearch, scan: NearScan): Steps<Buffer> {
+export function nearestDocuments(search: GeoNearSearch, scan: NearScanContext): Steps<Buffer> {
   return new NearReader(search, scan).documents();
 }
 
 class NearReader {
-  readonly #search: NearSearch;
-  readonly #scan: NearScan;
+  readonly #search: GeoNearSearch;
+  readonly #scan: NearScanContext;
   readonly #heap = new Heap<Item>(isBefore);
   /** The id keys already visited. Only documents with several cells are tracked. */
   readonly #seen = new Set<Key>();
 
-  constructor(search: NearSearch, scan: NearScan) {
+  constructor(search: GeoNearSearch, scan: NearScanContext) {
     this.#search = search;
     this.#scan = scan;
   }
@@ -76,7 +76,7 @@ class NearReader {
         yield* this.#open(item.key, item.cell);
         continue;
       }
-      yield documentAt(view, bucketId, item.key);
+      yield readDocumentByIdKey(view, bucketId, item.key);
     }
   }
 
@@ -100,7 +100,7 @@ class NearReader {
     }
     for (const [row, value] of rows) {
       this.#scan.counts.keys++;
-      yield* this.#addDocument(row, idKeyOffset(row, value));
+      yield* this.#addDocument(row, idKeyOffsetInIndexEntry(row, value));
       yield undefined;
     }
     yield undefined;

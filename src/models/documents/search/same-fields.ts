@@ -2,7 +2,9 @@
 import { findElement } from "../../../bson/read.ts";
 
 /** Returns a function that compares two documents bytewise on the top-level fields of `paths`. */
-export function createFieldsEqualTest(paths: readonly string[]): (a: Buffer, b: Buffer) => boolean {
+export function createFieldsEqualPredicate(
+  paths: readonly string[],
+): (a: Buffer, b: Buffer) => boolean {
   if (paths.some((path) => path.includes("$**"))) return () => false;
   const names = [...new Set(paths.map((path) => path.split(".", 1)[0] as string))];
   const encoded = names.map((name) => Buffer.from(name, "utf8"));

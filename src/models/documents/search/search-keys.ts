@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Index } from "../bucket.ts";
 import type { RowRange } from "../rows.ts";
 import { isTextKeyPattern } from "../text-definition.ts";
-import { entriesVersionOf } from "./entries-version.ts";
+import { searchIndexFormatVersion } from "./entries-version.ts";
 import type { SearchConditions } from "./entry-groups.ts";
 import { GeoKeyExtractor } from "./geo-keys.ts";
 import { TextKeyExtractor } from "./text-keys.ts";
@@ -26,6 +26,6 @@ export interface SearchKeyExtractor {
 
 /** Returns the key extractor for a text or geo index, or undefined for other indexes. */
 export function createSearchKeyExtractor(index: Index): SearchKeyExtractor | undefined {
-  if (entriesVersionOf(index.key) === undefined) return undefined;
+  if (searchIndexFormatVersion(index.key) === undefined) return undefined;
   return isTextKeyPattern(index.key) ? new TextKeyExtractor(index) : new GeoKeyExtractor(index);
 }

@@ -15,9 +15,9 @@ import { rowRangeOfPrefix } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { textIndexOf } from "../search-definition.ts";
 import { textWeightsOf } from "../text-definition.ts";
-import { PrefixFieldGroups } from "./entry-groups.ts";
+import { IndexPrefixFieldGrouper } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
-import { createFieldsEqualTest } from "./same-fields.ts";
+import { createFieldsEqualPredicate } from "./same-fields.ts";
 
 const TERM_BYTES_MAX = 64;
 /**
@@ -30,15 +30,15 @@ const TOO_MANY = "";
 export class TextKeyExtractor {
   readonly hasSameSource: (a: Buffer, b: Buffer) => boolean;
   readonly #texts: TextIndex;
-  readonly #groups: PrefixFieldGroups;
+  readonly #groups: IndexPrefixFieldGrouper;
 
   constructor(index: Index) {
     this.#texts = textIndexOf(index);
     const { prefix } = this.#texts;
-    this.#groups = new PrefixFieldGroups(prefix);
+    this.#groups = new IndexPrefixFieldGrouper(prefix);
     const languageField = String(index.others?.get("language_override") ?? "language");
     const paths = [...textWeightsOf(index.others).keys(), ...prefix, languageField];
-    this.hasSameSource = createFieldsEqualTest(paths);
+    this.hasSameSource = createFieldsEqualPredicate(paths);
   }
 
   keysOf(document: Buffer): readonly Key[] {

@@ -5,16 +5,16 @@
  *   dot_product   (1 + a·b) / 2       0 to 1 for vectors of length 1
  *   euclidean     1 / (1 + |a - b|²)  0 to 1
  */
-export const vectorDistances = ["cosine", "euclidean", "dot_product"] as const;
+export const vectorDistanceMetrics = ["cosine", "euclidean", "dot_product"] as const;
 
-export type VectorDistance = (typeof vectorDistances)[number];
+export type VectorDistanceMetric = (typeof vectorDistanceMetrics)[number];
 
 /**
  * Returns the vector in the form that is stored and compared. With cosine distance it is
  * normalized, and a zero vector yields undefined.
  */
-export function prepareVector(
-  distance: VectorDistance,
+export function normalizeVectorForMetric(
+  distance: VectorDistanceMetric,
   vector: Float32Array,
 ): Float32Array | undefined {
   if (distance !== "cosine") return vector;
@@ -26,10 +26,10 @@ export function prepareVector(
 export type ScoreFunction = (vector: Float32Array, others: Float32Array, at: number) => number;
 
 /**
- * The score functions for vectors from prepareVector(). They round to float32, the precision of the
- * vectors, so that equal vectors score 1.
+ * The score functions for vectors from normalizeVectorForMetric(). They round to float32, the
+ * precision of the vectors, so that equal vectors score 1.
  */
-export const scoreFunctions: Readonly<Record<VectorDistance, ScoreFunction>> = {
+export const scoreFunctions: Readonly<Record<VectorDistanceMetric, ScoreFunction>> = {
   cosine: (a, b, at) => Math.fround(Math.min(Math.max((1 + dot(a, b, at)) / 2, 0), 1)),
   dot_product: (a, b, at) => Math.fround((1 + dot(a, b, at)) / 2),
   euclidean: (a, b, at) => Math.fround(1 / (1 + squaredDistance(a, b, at))),

@@ -26,7 +26,7 @@ interface OwnBlock extends VectorBlock {
 export class InMemoryVectors {
   readonly #dimensions: number;
   readonly #blocks: OwnBlock[] = [];
-  readonly #places = new Map<Key, number>();
+  readonly #slotsById = new Map<Key, number>();
   readonly #free: number[] = [];
   #generation = 0;
 
@@ -45,24 +45,25 @@ export class InMemoryVectors {
   }
 
   set(idKey: Key, vector: Float32Array): void {
-    let place = this.#places.get(idKey);
-    if (place === undefined) {
+    let vectorSlot = this.#slotsById.get(idKey);
+    if (vectorSlot === undefined) {
       if (this.#free.length === 0) this.#grow();
-      place = this.#free.pop() as number;
-      this.#places.set(idKey, place);
+      vectorSlot = this.#free.pop() as number;
+      this.#slotsById.set(idKey, vectorSlot);
     }
-    const at = place % BLOCK_VECTORS;
-    const block = this.#writable(Math.floor(place / BLOCK_VECTORS));
+    const at = vectorSlot % BLOCK_VECTORS;
+    const block = this.#writable(Math.floor(vectorSlot / BLOCK_VECTORS));
     block.vectors.set(vector, at * this.#dimensions);
     block.idKeys[at] = idKey;
   }
 
   delete(idKey: Key): void {
-    const place = this.#places.get(idKey);
-    if (place === undefined) return;
-    this.#places.delete(idKey);
-    this.#free.push(place);
-    this.#writable(Math.floor(place / BLOCK_VECTORS)).idKeys[place % BLOCK_VECTORS] = undefined;
+    const vectorSlot = this.#slotsById.get(idKey);
+    if (vectorSlot === undefined) return;
+    this.#slotsById.delete(idKey);
+    this.#free.push(vectorSlot);
+    this.#writable(Math.floor(vectorSlot / BLOCK_VECTORS)).idKeys[vectorSlot % BLOCK_VECTORS] =
+      undefined;
   }
 
   #grow(): void {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { partsOfSearchIndex, searchIndexesIn } from "./search-index.ts";
+import { backingIndexesOfSearchIndex, groupIntoSearchIndexes } from "./search-index.ts";
 
 const vector = { type: "vector", path: "e", numDimensions: 3, similarity: "dotProduct" };
-const partsOf = (fields: unknown) => partsOfSearchIndex("s", documentOf({ fields }));
+const partsOf = (fields: unknown) => backingIndexesOfSearchIndex("s", documentOf({ fields }));
 
 test("a search index has a part for each vector field and each filter field", () => {
   const fields = [{ type: "filter", path: "a" }, { type: "filter", path: "_id" }, vector];
@@ -14,10 +14,10 @@ test("a search index has a part for each vector field and each filter field", ()
     ["search:s:vector:e", "search:s:filter:a"],
   );
   const definition = documentOf({ fields });
-  assert.deepEqual(searchIndexesIn(parts), [{ name: "s", definition, parts }]);
+  assert.deepEqual(groupIntoSearchIndexes(parts), [{ name: "s", definition, parts }]);
 });
 
-test("partsOfSearchIndex() says what is wrong with a definition", () => {
+test("backingIndexesOfSearchIndex() says what is wrong with a definition", () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [5, /fields is 5/],
     [[], /a field of type vector/],

@@ -9,19 +9,19 @@ import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
-import type { VectorDistance } from "./distance.ts";
-import { DIMENSIONS_MAX, searchIndexNameOf, vectorIndexRequest } from "./vector-index.ts";
+import type { VectorDistanceMetric } from "./distance.ts";
+import { DIMENSIONS_MAX, searchIndexNameOf, toGenericIndexDefinition } from "./vector-index.ts";
 
 /** The maximum number of filter fields that get an index, since a bucket has at most 64 indexes. */
 const FILTER_INDEXES_MAX = 8;
 
-const similarities: ReadonlyMap<BsonValue | undefined, VectorDistance> = new Map([
+const similarities: ReadonlyMap<BsonValue | undefined, VectorDistanceMetric> = new Map([
   ["cosine", "cosine"],
   ["dotProduct", "dot_product"],
   ["euclidean", "euclidean"],
 ]);
 
-export interface SearchIndexPart {
+export interface BackingIndexDefinition {
   readonly name: string;
   readonly key: BsonDocument;
   readonly others: BsonDocument;
@@ -30,10 +30,10 @@ export interface SearchIndexPart {
 /**
  * Returns the ordinary indexes that make up a search index. Throws if the definition is invalid.
  */
-export function partsOfSearchIndex(
+export function backingIndexesOfSearchIndex(
   name: string,
   definition: BsonDocument,
-): readonly SearchIndexPart[] {
+): readonly BackingIndexDefinition[] {
   const refuse = (what: string, value: BsonValue | undefined, expected: string): Error => {
     const found = `${what} is ${value === undefined ? "missing" : showValue(value)}`;
     return mqlError("BadValue", `Search index '${name}': ${found}: expected ${expected}`);
@@ -42,8 +42,8 @@ export function partsOfSearchIndex(
   if (!isArray(fields) || !fields.every(isDocument)) {
     throw refuse("fields", fields, "an array of documents");
   }
-  const vectors = new Map<string, SearchIndexPart>();
-  const filters = new Map<string, SearchIndexPart>();
+  const vectors = new Map<string, BackingIndexDefinition>();
+  const filters = new Map<string, BackingIndexDefinition>();
   for (const field of fields) {
     const type = field.get("type");
     const path = field.get("path");
@@ -66,7 +66,7 @@ export function partsOfSearchIndex(
     if (distance === undefined) {
       throw refuse("similarity", similarity, "cosine, dotProduct or euclidean");
     }
-    vectors.set(path, vectorIndexRequest({ name: own, field: path, dimensions, distance }));
+    vectors.set(path, toGenericIndexDefinition({ name: own, field: path, dimensions, distance }));
   }
   if (vectors.size === 0) throw refuse("fields", fields, "a field of type vector");
   const parts = [...vectors.values(), ...[...filters.values()].slice(0, FILTER_INDEXES_MAX)];
@@ -84,7 +84,7 @@ export interface SearchIndex<Part> {
   readonly parts: readonly Part[];
 }
 
-export function searchIndexesIn<Part extends { readonly others?: BsonDocument | undefined }>(
+export function groupIntoSearchIndexes<Part extends { readonly others?: BsonDocument | undefined }>(
   indexes: readonly Part[],
 ): readonly SearchIndex<Part>[] {
   return indexes.flatMap((index) => {

@@ -1,25 +1,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { prepareVector, scoreFunctions, vectorDistances } from "./distance.ts";
+import { normalizeVectorForMetric, scoreFunctions, vectorDistanceMetrics } from "./distance.ts";
 import { TopScores } from "./search-vectors.ts";
 
 test("scores are 1 for equal vectors and less for others", () => {
-  for (const distance of vectorDistances) {
+  for (const distance of vectorDistanceMetrics) {
     const [a, b] = [
       [0.6, 0, 0.8],
       [0, 1, 0],
     ].map((each) => {
-      return prepareVector(distance, Float32Array.from(each)) as Float32Array;
+      return normalizeVectorForMetric(distance, Float32Array.from(each)) as Float32Array;
     }) as [Float32Array, Float32Array];
     assert.equal(scoreFunctions[distance](a, a, 0), 1, distance);
     assert.ok(scoreFunctions[distance](a, b, 0) < 1, distance);
   }
-  assert.equal(prepareVector("cosine", new Float32Array(3)), undefined);
+  assert.equal(normalizeVectorForMetric("cosine", new Float32Array(3)), undefined);
 });
 
 test("cosine scores do not depend on vector length", () => {
   const [a, b] = [1, 7].map((length) => {
-    return prepareVector("cosine", Float32Array.of(length, 2 * length)) as Float32Array;
+    return normalizeVectorForMetric("cosine", Float32Array.of(length, 2 * length)) as Float32Array;
   }) as [Float32Array, Float32Array];
   assert.equal(scoreFunctions.cosine(a, b, 0), 1);
 });

@@ -19,16 +19,16 @@ import type { Filter } from "../../../mql/filter/filter.ts";
 import type { Steps, Pausable } from "../../../mql/steps.ts";
 import { decodeFloat32s } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { documentAt, idKeyOf } from "../bucket-writer.ts";
+import { readDocumentByIdKey, documentIdKey } from "../bucket-writer.ts";
 import { readBucketTotals } from "../bucket-totals.ts";
-import { executeReadPlan, fetchIfMatching, idKeysOf } from "../plan/scan.ts";
+import { executeReadPlan, fetchIfMatching, candidateIdKeys } from "../plan/scan.ts";
 import type { ReadPlan, ScanContext } from "../plan/scan.ts";
 import type { CandidateSource } from "../plan/source.ts";
 import { ROW_PREFIX_BYTES, rowRangeOfPrefix, vectorRowPrefix } from "../rows.ts";
 import { scoreFunctions } from "./distance.ts";
 import type { VectorBlock } from "./in-memory-vectors.ts";
 import { extractVector } from "./vector-index.ts";
-import type { VectorDefinition } from "./vector-index.ts";
+import type { VectorIndexDefinition } from "./vector-index.ts";
 
 /** The number of vectors that are compared before yielding to other work. */
 const STEP_VECTORS = 256;
@@ -43,13 +43,13 @@ export interface VectorMatch {
   readonly document: Buffer;
 }
 
-export interface VectorSearch {
+export interface VectorSearchParameters {
   readonly bucketId: number;
   readonly indexId: number;
-  readonly definition: VectorDefinition;
+  readonly definition: VectorIndexDefinition;
   /** Whether the index rows are complete. During a build, vectors are read from the documents. */
   readonly hasRows: boolean;
-  /** The query vector, as returned by prepareVector(). */
+  /** The query vector, as returned by normalizeVectorForMetric(). */
   readonly vector: Float32Array;
   readonly count: number;
   /** The minimum score of a result. */
@@ -67,17 +67,17 @@ type Take = (score: number, idKey: Key) => void;
 type Results = readonly Scored<Key>[];
 
 /** Yields the most similar documents, best first. */
-export function* searchVectors(view: ReadView, search: VectorSearch): Steps<VectorMatch> {
+export function* searchVectors(view: ReadView, search: VectorSearchParameters): Steps<VectorMatch> {
   if (search.count === 0) return;
   for (const { score, item } of yield* bestIds(view, search)) {
-    const document = documentAt(view, search.bucketId, item);
+    const document = readDocumentByIdKey(view, search.bucketId, item);
     countCpuWorkForBytes(document?.length ?? 0);
     search.counts.documents++;
     yield document && { score, document };
   }
 }
 
-function* bestIds(view: ReadView, search: VectorSearch): Generator<undefined, Results> {
+function* bestIds(view: ReadView, search: VectorSearchParameters): Generator<undefined, Results> {
   const { filter, count, candidatesMax, hasRows, blocks } = search;
   if (hasRows && filter === undefined) return yield* mostSimilar(view, search, count);
   if (hasRows && candidatesMax !== undefined) {
@@ -87,8 +87,8 @@ function* bestIds(view: ReadView, search: VectorSearch): Generator<undefined, Re
   try {
     const limit = CANDIDATES_MIN + CANDIDATES_PER_RESULT * count;
     const vectors = readBucketTotals(view, search.bucketId).documents;
-    const patience = readsAll(search.plan) ? 0 : vectors * (blocks ? 1 : costs.scannedRow);
-    while (byFilter.cost < patience) {
+    const costBudget = readsAll(search.plan) ? 0 : vectors * (blocks ? 1 : costs.scannedRow);
+    while (byFilter.cost < costBudget) {
       if (byFilter.steps.next().done === true) return byFilter.best.inOrder();
       yield undefined;
     }
@@ -106,7 +106,7 @@ function* bestIds(view: ReadView, search: VectorSearch): Generator<undefined, Re
 
 function* mostSimilar(
   view: ReadView,
-  search: VectorSearch,
+  search: VectorSearchParameters,
   count: number,
 ): Generator<undefined, Results> {
   const best = new TopScores<Key>(count);
@@ -117,7 +117,7 @@ function* mostSimilar(
 function* firstMatches(
   candidates: Results,
   view: ReadView,
-  search: VectorSearch,
+  search: VectorSearchParameters,
 ): Generator<undefined, Results> {
   const found: Scored<Key>[] = [];
   for (const candidate of candidates) {
@@ -127,7 +127,7 @@ function* firstMatches(
   return found;
 }
 
-function scanOf(view: ReadView, { bucketId, filter, counts }: VectorSearch): ScanContext {
+function scanOf(view: ReadView, { bucketId, filter, counts }: VectorSearchParameters): ScanContext {
   return { view, bucketId, filter, counts };
 }
 
@@ -151,10 +151,10 @@ class FilterSearch {
   readonly steps: Pausable<void>;
   /** The cost spent so far, in the units of `costs`. */
   cost = 0;
-  readonly #search: VectorSearch;
+  readonly #search: VectorSearchParameters;
   readonly #scan: ScanContext;
 
-  constructor(view: ReadView, search: VectorSearch) {
+  constructor(view: ReadView, search: VectorSearchParameters) {
     this.best = new TopScores(search.count);
     this.#search = search;
     this.#scan = scanOf(view, search);
@@ -165,7 +165,7 @@ class FilterSearch {
 
   /** Scores each candidate first, and reads its document only if the score is high enough. */
   *#byIds(source: CandidateSource): Pausable<void> {
-    for (const idKey of idKeysOf(source, this.#scan)) {
+    for (const idKey of candidateIdKeys(source, this.#scan)) {
       this.cost += costs.row;
       const score = idKey === undefined ? undefined : this.#scoreOf(this.#rowOf(idKey));
       if (idKey !== undefined && score !== undefined) {
@@ -182,7 +182,7 @@ class FilterSearch {
     for (const document of executeReadPlan(plan, this.#scan)) {
       this.cost += costs.document;
       if (document !== undefined) {
-        const idKey = idKeyOf(document);
+        const idKey = documentIdKey(document);
         const score = this.#scoreOf(
           hasRows ? this.#rowOf(idKey) : extractVector(document, lenient),
         );
@@ -207,7 +207,7 @@ class FilterSearch {
   }
 }
 
-function compare(view: ReadView, search: VectorSearch, take: Take): Iterable<undefined> {
+function compare(view: ReadView, search: VectorSearchParameters, take: Take): Iterable<undefined> {
   const { blocks } = search;
   if (blocks === undefined) return compareRows(view, search, take);
   return compareBlocks(blocks, search, take);
@@ -215,7 +215,7 @@ function compare(view: ReadView, search: VectorSearch, take: Take): Iterable<und
 
 function* compareBlocks(
   blocks: readonly VectorBlock[],
-  { definition: { distance }, vector, scoreMin, counts }: VectorSearch,
+  { definition: { distance }, vector, scoreMin, counts }: VectorSearchParameters,
   take: Take,
 ): Steps<never> {
   const scoreOf = scoreFunctions[distance];
@@ -234,7 +234,7 @@ function* compareBlocks(
 
 function* compareRows(
   view: ReadView,
-  { indexId, definition: { distance }, vector, scoreMin, counts }: VectorSearch,
+  { indexId, definition: { distance }, vector, scoreMin, counts }: VectorSearchParameters,
   take: Take,
 ): Steps<never> {
   const { start, end } = rowRangeOfPrefix(vectorRowPrefix(indexId));

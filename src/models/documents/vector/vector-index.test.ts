@@ -4,14 +4,21 @@ import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import { Binary } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { extractVector, vectorIndexOf, vectorIndexRequest } from "./vector-index.ts";
+import {
+  extractVector,
+  vectorIndexDefinitionOf,
+  toGenericIndexDefinition,
+} from "./vector-index.ts";
 
 const definition = { name: "v", field: "a.e", dimensions: 2, distance: "euclidean" } as const;
 
-test("vectorIndexOf() is the inverse of vectorIndexRequest()", () => {
-  assert.deepEqual(vectorIndexOf(vectorIndexRequest(definition)), definition);
-  assert.equal(vectorIndexOf({ name: "a_1", key: new Map([["a", 1]]) }), undefined);
-  assert.throws(() => vectorIndexRequest({ ...definition, dimensions: 100_000 }), /at most 16384/);
+test("vectorIndexDefinitionOf() is the inverse of toGenericIndexDefinition()", () => {
+  assert.deepEqual(vectorIndexDefinitionOf(toGenericIndexDefinition(definition)), definition);
+  assert.equal(vectorIndexDefinitionOf({ name: "a_1", key: new Map([["a", 1]]) }), undefined);
+  assert.throws(
+    () => toGenericIndexDefinition({ ...definition, dimensions: 100_000 }),
+    /at most 16384/,
+  );
 });
 
 test("extractVector() reads arrays of any numbers, and packed vectors", () => {

@@ -10,8 +10,8 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
 import { toPlainNumber, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { Index } from "../bucket.ts";
-import { prepareVector, vectorDistances } from "./distance.ts";
-import type { VectorDistance } from "./distance.ts";
+import { normalizeVectorForMetric, vectorDistanceMetrics } from "./distance.ts";
+import type { VectorDistanceMetric } from "./distance.ts";
 
 /** The maximum number of dimensions, which makes a row of 64 KB. */
 export const DIMENSIONS_MAX = 16_384;
@@ -19,18 +19,23 @@ export const DIMENSIONS_MAX = 16_384;
 /** The value that marks a vector field in a key pattern, instead of a direction. */
 export const vectorIndexType = "vector";
 
-export interface VectorDefinition {
+export interface VectorIndexDefinition {
   readonly name: string;
   readonly field: string;
   readonly dimensions: number;
-  readonly distance: VectorDistance;
+  readonly distance: VectorDistanceMetric;
   /**
    * Whether invalid values are skipped, as in Atlas search indexes, instead of failing the write.
    */
   readonly skipsInvalid?: boolean;
 }
 
-export function vectorIndexRequest({ name, field, dimensions, distance }: VectorDefinition): {
+export function toGenericIndexDefinition({
+  name,
+  field,
+  dimensions,
+  distance,
+}: VectorIndexDefinition): {
   readonly name: string;
   readonly key: BsonDocument;
   readonly others: BsonDocument;
@@ -50,25 +55,25 @@ export function vectorIndexRequest({ name, field, dimensions, distance }: Vector
 }
 
 /** Throws if a vector index has invalid options. An index without vector options is accepted. */
-export function checkVectorIndex(index: Parameters<typeof vectorIndexOf>[0]): void {
+export function checkVectorIndex(index: Parameters<typeof vectorIndexDefinitionOf>[0]): void {
   const { name, key, others } = index;
   if (others?.has("dimensions") !== true && others?.has("distance") !== true) return;
-  const { dimensions = 0 } = vectorIndexOf(index) ?? {};
+  const { dimensions = 0 } = vectorIndexDefinitionOf(index) ?? {};
   const isInRange = Number.isInteger(dimensions) && dimensions >= 1 && dimensions <= DIMENSIONS_MAX;
   if (isInRange && key.size === 1) return;
   const expected = `one field, dimensions from 1 to ${DIMENSIONS_MAX}, and a distance`;
-  const text = `Vector index '${name}' must have ${expected} (${vectorDistances.join(", ")})`;
+  const text = `Vector index '${name}' must have ${expected} (${vectorDistanceMetrics.join(", ")})`;
   throw mqlError("CannotCreateIndex", `${text}: got ${showValue(key)} with ${showValue(others)}`);
 }
 
 /** Returns the definition of a vector index, or undefined for other indexes. */
-export function vectorIndexOf(
+export function vectorIndexDefinitionOf(
   index: Pick<Index, "key" | "name"> & { readonly others?: BsonDocument | undefined },
-): VectorDefinition | undefined {
+): VectorIndexDefinition | undefined {
   const [first] = index.key;
   if (first === undefined || first[1] !== vectorIndexType) return undefined;
   const dimensions = index.others?.get("dimensions");
-  const distance = vectorDistances.find((each) => each === index.others?.get("distance"));
+  const distance = vectorDistanceMetrics.find((each) => each === index.others?.get("distance"));
   if (typeof dimensions !== "number" || distance === undefined) return undefined;
   const definition = { name: index.name, field: first[0], dimensions, distance };
   return searchIndexNameOf(index) === undefined
@@ -87,7 +92,7 @@ export function searchIndexNameOf(index: {
 /** Returns the document's vector in stored form, or undefined if it has none. */
 export function extractVector(
   document: Buffer,
-  definition: VectorDefinition,
+  definition: VectorIndexDefinition,
 ): Float32Array | undefined {
   const { name, field, skipsInvalid = false } = definition;
   const value = valueAt(document, field);
@@ -101,16 +106,20 @@ export function extractVector(
 /** Returns the vector in stored form, or a message that explains why it is invalid. */
 function checked(
   vector: Float32Array | undefined,
-  { dimensions, distance }: VectorDefinition,
+  { dimensions, distance }: VectorIndexDefinition,
 ): Float32Array | string {
   if (vector === undefined) return "it must be an array of numbers";
   if (vector.length !== dimensions) return `it has ${vector.length} dimensions, not ${dimensions}`;
   if (!vector.every(Number.isFinite)) return "its numbers must fit into 32 bits";
-  return prepareVector(distance, vector) ?? "a vector of zeros has no direction";
+  return normalizeVectorForMetric(distance, vector) ?? "a vector of zeros has no direction";
 }
 
 /** Whether the field has the same bytes in both documents. */
-export function isVectorFieldUnchanged(a: Buffer, b: Buffer, { field }: VectorDefinition): boolean {
+export function isVectorFieldUnchanged(
+  a: Buffer,
+  b: Buffer,
+  { field }: VectorIndexDefinition,
+): boolean {
   const x = valueAt(a, field);
   const y = valueAt(b, field);
   if (x === undefined || y === undefined) return x === y;

@@ -3,8 +3,8 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Index } from "../bucket.ts";
 import { vectorRowPrefix } from "../rows.ts";
-import { isVectorFieldUnchanged, vectorIndexOf, extractVector } from "./vector-index.ts";
-import type { VectorDefinition } from "./vector-index.ts";
+import { isVectorFieldUnchanged, vectorIndexDefinitionOf, extractVector } from "./vector-index.ts";
+import type { VectorIndexDefinition } from "./vector-index.ts";
 
 /** A change to a vector row. `vector` is undefined if the document now has no vector. */
 export interface VectorChange {
@@ -13,21 +13,21 @@ export interface VectorChange {
   readonly vector: Float32Array | undefined;
 }
 
-export class VectorRows {
+export class VectorRowWriter {
   readonly indexId: number;
-  readonly #definition: VectorDefinition;
+  readonly #definition: VectorIndexDefinition;
 
-  private constructor(indexId: number, definition: VectorDefinition) {
+  private constructor(indexId: number, definition: VectorIndexDefinition) {
     this.indexId = indexId;
     this.#definition = definition;
   }
 
   /** Returns an instance for each vector index whose build has not failed. */
-  static of(indexes: readonly Index[]): readonly VectorRows[] {
+  static of(indexes: readonly Index[]): readonly VectorRowWriter[] {
     return indexes.flatMap((index) => {
-      const definition = vectorIndexOf(index);
+      const definition = vectorIndexDefinitionOf(index);
       const isKept = definition !== undefined && index.state !== "failed";
-      return isKept ? [new VectorRows(index.id, definition)] : [];
+      return isKept ? [new VectorRowWriter(index.id, definition)] : [];
     });
   }
 

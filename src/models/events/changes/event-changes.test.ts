@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { endOffsetBefore } from "../dedup/find-event.ts";
+import { endOffsetOfBlocksOlderThan } from "../dedup/find-event.ts";
 
 const topic = "t";
 const cancel = { kind: "cancel" } as const;
@@ -13,7 +13,7 @@ async function publish(db: EventsShard, prefix: string, count: number): Promise<
   );
 }
 
-test("EventChangeService finds pending events whose first entries the dedup index dropped", async () => {
+test("CancelRescheduleService finds pending events whose first entries the dedup index dropped", async () => {
   const db = await EventsShard.open({ dedupTtlMs: 1000 });
   const { changes, dedup, reads, retention } = db.model;
   await publish(db, "old", 20);
@@ -34,7 +34,7 @@ test("EventChangeService finds pending events whose first entries the dedup inde
   await db.close();
 });
 
-test("endOffsetBefore() returns the offset at which the blocks of a given time begin", async () => {
+test("endOffsetOfBlocksOlderThan() returns the offset at which the blocks of a given time begin", async () => {
   const db = await EventsShard.open({ partitions: 1 });
   const times: number[] = [];
   for (let batch = 0; batch < 9; batch++) {
@@ -46,13 +46,13 @@ test("endOffsetBefore() returns the offset at which the blocks of a given time b
   for (const time of new Set(times)) {
     for (const before of [time, time + 1]) {
       const older = times.filter((created) => created < before).length;
-      assert.equal(endOffsetBefore(db.shard.durable, partition, before), older);
+      assert.equal(endOffsetOfBlocksOlderThan(db.shard.durable, partition, before), older);
     }
   }
   await db.close();
 });
 
-test("EventChangeService changes, in batches, the events that were pending when it was called", async () => {
+test("CancelRescheduleService changes, in batches, the events that were pending when it was called", async () => {
   const db = await EventsShard.open({ partitions: 2 });
   for (let batch = 0; batch < 30; batch++) await publish(db, `${batch}/`, 200);
   const { changes } = db.model;

@@ -12,20 +12,20 @@ import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { REPLACED_ENTRIES_MAX } from "../dedup/dedup.ts";
+import { REPLACED_ENTRIES_PER_ID_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
-import { dedupHash1, dedupHash2 } from "../dedup/dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "../dedup/dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
 import { searchEvents, searchRepeatedIds } from "./event-search.ts";
-import type { EventSearch, EventSearchRequest } from "./event-search.ts";
-import { ChangeCounts, isUnfinished } from "./event-state.ts";
+import type { EventSearchGenerator, EventSearchRequest } from "./event-search.ts";
+import { EventCountsByState, isUnfinished } from "./event-state.ts";
 import type { EventState } from "./event-state.ts";
 import { eventStateAt } from "./fired-states.ts";
-import { findEventsById, dedupHashesOf, newestEventOf } from "../dedup/find-event.ts";
-import { isOlderOrigin, isIdRemembered } from "../dedup/known-id.ts";
-import type { EventOrigin } from "../dedup/known-id.ts";
+import { findEventsById, dedupHashesOf, newestEventLocation } from "../dedup/find-event.ts";
+import { wasEventStoredBefore, isIdInDedupWindow } from "../dedup/known-id.ts";
+import type { EventCreationOrder } from "../dedup/known-id.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredEventEditor } from "./fired-event-editor.ts";
 import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
@@ -36,7 +36,7 @@ import type { EventChange, PendingEventEditorHooks } from "./pending-event-edito
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
-import { findIdRange } from "../messages/stored-event.ts";
+import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -51,7 +51,7 @@ interface ChangeRun {
   readonly change: EventChange;
   readonly pause: EventLoopYield;
   /** The changes that are durable so far. */
-  readonly counts: ChangeCounts;
+  readonly counts: EventCountsByState;
 }
 
 export interface ChangedEvent extends EventLocation {
@@ -73,26 +73,27 @@ interface ReplacedEvents {
   readonly places: readonly EventLocation[];
 }
 
-export interface EventChangeServiceOptions extends Hooks {
+export interface CancelRescheduleOptions extends Hooks {
   readonly shard: Shard;
   readonly reads: LongReadRunner;
   readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
 }
 
-export class EventChangeService {
+export class CancelRescheduleService {
   readonly #shard: Shard;
   readonly #reads: LongReadRunner;
   readonly #catalog: TopicCatalog;
   readonly #dedup: DedupIndex;
   readonly #hooks: StepHooks;
 
-  constructor(options: EventChangeServiceOptions) {
+  constructor(options: CancelRescheduleOptions) {
     this.#shard = options.shard;
     this.#reads = options.reads;
     this.#catalog = options.catalog;
     this.#dedup = options.dedup;
-    const onCancelled = (place: EventLocation, block: Block): void => this.#forgetId(place, block);
+    const onCancelled = (location: EventLocation, block: EventBlock): void =>
+      this.#forgetId(location, block);
     this.#hooks = { ...options, onCancelled };
   }
 
@@ -101,9 +102,9 @@ export class EventChangeService {
     tx: Transaction,
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
-  ): ChangeCounts {
+  ): EventCountsByState {
     const wanted = this.#resolveSelector(selector);
-    if (wanted instanceof ChangeCounts) return wanted;
+    if (wanted instanceof EventCountsByState) return wanted;
     const step = new ChangeStep(tx, change, this.#hooks);
     const views = { tip: tx, view: tx };
     for (const found of searchEvents(views, this.#dedup, wanted)) {
@@ -118,10 +119,10 @@ export class EventChangeService {
   async changeAll(
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
-  ): Promise<ChangeCounts> {
+  ): Promise<EventCountsByState> {
     const wanted = this.#resolveSelector(selector);
-    if (wanted instanceof ChangeCounts) return wanted;
-    const counts = new ChangeCounts();
+    if (wanted instanceof EventCountsByState) return wanted;
+    const counts = new EventCountsByState();
     const changing = this.#shard.longWrites.run(() =>
       this.#reads.run((view, pause) => {
         const views = { tip: this.#shard.tip, view };
@@ -139,7 +140,7 @@ export class EventChangeService {
   /** Returns the ids that changeAll() would count as unknown. */
   async unknownIds(topic: TopicRef, ids: readonly string[]): Promise<readonly string[]> {
     const wanted = this.#resolveSelector({ topic, ids });
-    if (wanted instanceof ChangeCounts) return ids;
+    if (wanted instanceof EventCountsByState) return ids;
     await this.#reads.run(async (view, pause) => {
       const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
       for (const found of search) if (found === undefined) await pause();
@@ -148,14 +149,18 @@ export class EventChangeService {
   }
 
   /** Cancels the given events in the running operation. Finished events are skipped. */
-  cancel(tx: Transaction, places: Iterable<EventLocation>): ChangeCounts {
-    return this.changeAt(tx, places, { kind: "cancel" });
+  cancel(tx: Transaction, locations: Iterable<EventLocation>): EventCountsByState {
+    return this.changeAt(tx, locations, { kind: "cancel" });
   }
 
   /** Cancels or reschedules the given events in the running operation, unless they are finished. */
-  changeAt(tx: Transaction, places: Iterable<EventLocation>, change: EventChange): ChangeCounts {
+  changeAt(
+    tx: Transaction,
+    locations: Iterable<EventLocation>,
+    change: EventChange,
+  ): EventCountsByState {
     const step = new ChangeStep(tx, change, this.#hooks);
-    for (const { partition, offset } of places) step.add({ partition, offsets: [offset] });
+    for (const { partition, offset } of locations) step.add({ partition, offsets: [offset] });
     return step.store();
   }
 
@@ -169,15 +174,15 @@ export class EventChangeService {
 
   /**
    * Limits the dedup index entries of an id whose events are being replaced. Removes the entries of
-   * acknowledged events, except for the last REPLACED_ENTRIES_MAX entries. The id stays known
-   * through the new event.
+   * acknowledged events, except for the last REPLACED_ENTRIES_PER_ID_MAX entries. The id stays
+   * known through the new event.
    */
   dropReplaced(tx: Transaction, topic: Topic, { id, places }: ReplacedEvents): void {
-    if (places.length <= REPLACED_ENTRIES_MAX) return;
+    if (places.length <= REPLACED_ENTRIES_PER_ID_MAX) return;
     const [hash1, hash2] = dedupHashesOf(topic, Buffer.from(id, "utf8"));
-    const surplus = places.slice(0, -REPLACED_ENTRIES_MAX);
+    const surplus = places.slice(0, -REPLACED_ENTRIES_PER_ID_MAX);
     const done = surplus.filter(
-      (place) => eventStateAt(tx, this.#hooks.open, place) === "acknowledged",
+      (location) => eventStateAt(tx, this.#hooks.open, location) === "acknowledged",
     );
     tx.onDurable(() => {
       for (const { partition, offset } of done) {
@@ -192,16 +197,20 @@ export class EventChangeService {
   }
 
   /** Returns the original event whose receipt a duplicate with this id would get. */
-  originOf(ref: TopicRef, id: Buffer): EventOrigin | undefined {
-    let oldest: EventOrigin | undefined;
+  originOf(ref: TopicRef, id: Buffer): EventCreationOrder | undefined {
+    let oldest: EventCreationOrder | undefined;
     this.#someRemembered(ref, id, (origin) => {
-      if (isOlderOrigin(origin, oldest)) oldest = origin;
+      if (wasEventStoredBefore(origin, oldest)) oldest = origin;
       return false;
     });
     return oldest;
   }
 
-  #someRemembered(ref: TopicRef, id: Buffer, accept: (origin: EventOrigin) => boolean): boolean {
+  #someRemembered(
+    ref: TopicRef,
+    id: Buffer,
+    accept: (origin: EventCreationOrder) => boolean,
+  ): boolean {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return false;
     const { tip } = this.#shard;
@@ -211,7 +220,7 @@ export class EventChangeService {
       const partition = topic.partitionAt(number);
       const stored = partition && findStoredEvent(tip, partition, offset);
       if (partition === undefined || stored === undefined) return false;
-      if (!isIdRemembered(tip, { partition, offset, stored }, now)) return false;
+      if (!isIdInDedupWindow(tip, { partition, offset, stored }, now)) return false;
       if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;
       return accept([stored.createdAt, number, offset]);
     });
@@ -228,20 +237,20 @@ export class EventChangeService {
     });
     if (often.length === 0) return [];
     return this.#reads.run(async (view, pause) => {
-      const places: EventLocation[] = [];
+      const locations: EventLocation[] = [];
       for (const found of searchRepeatedIds(view, topic, new Set(often))) {
         if (found === undefined) await pause();
-        else for (const offset of found.offsets) places.push({ ...found, offset });
+        else for (const offset of found.offsets) locations.push({ ...found, offset });
       }
-      return places;
+      return locations;
     });
   }
 
   /** Returns the state of the event with this id, or undefined if there is no such event. */
   async stateOf(ref: TopicRef, id: string): Promise<EventState | undefined> {
-    const place = await this.find(ref, id);
-    if (place === undefined) return undefined;
-    return eventStateAt(this.#shard.tip, this.#hooks.open, place);
+    const location = await this.find(ref, id);
+    if (location === undefined) return undefined;
+    return eventStateAt(this.#shard.tip, this.#hooks.open, location);
   }
 
   /**
@@ -252,21 +261,21 @@ export class EventChangeService {
     if (topic === undefined) return undefined;
     const { tip, durable } = this.#shard;
     const { places, hasMore } = findEventsById({ tip, view: durable }, this.#dedup, { topic, id });
-    const isOpen = (place: EventLocation): boolean =>
-      isUnfinished(eventStateAt(tip, this.#hooks.open, place));
-    const known = newestEventOf(durable, places);
+    const isOpen = (location: EventLocation): boolean =>
+      isUnfinished(eventStateAt(tip, this.#hooks.open, location));
+    const known = newestEventLocation(durable, places);
     if (known !== undefined && places.length === 1 && !hasMore) return known;
     const open = places.filter(isOpen);
     // Fall back to any unfinished event, because for a retrying or parked event, retention may have
     // left only the id in the block.
-    const newestOpen = newestEventOf(durable, open) ?? open[0];
+    const newestOpen = newestEventLocation(durable, open) ?? open[0];
     if (newestOpen !== undefined || !hasMore) return newestOpen ?? known;
     return this.#reads.run(async (view, pause) => {
       for (const found of searchRepeatedIds(view, topic, new Set([id]))) {
         if (found === undefined) await pause();
         for (const offset of found?.offsets ?? []) {
-          const place = { partition: (found as MatchingOffsets).partition, offset };
-          if (isOpen(place)) return place;
+          const location = { partition: (found as MatchingOffsets).partition, offset };
+          if (isOpen(location)) return location;
         }
       }
       return known;
@@ -277,16 +286,18 @@ export class EventChangeService {
    * Resolves a selector into a search request. Returns the final counts instead if the topic does
    * not exist, which is not an error because a topic is created by its first event.
    */
-  #resolveSelector(selector: WithTopicRef<EventSelectorInput>): EventSearchRequest | ChangeCounts {
+  #resolveSelector(
+    selector: WithTopicRef<EventSelectorInput>,
+  ): EventSearchRequest | EventCountsByState {
     const selection = compileEventSelector(selector);
     const topic = this.#catalog.find(selector.topic);
     if (topic !== undefined) return { topic, selection, unknown: new Set() };
-    const counts = new ChangeCounts();
+    const counts = new EventCountsByState();
     if (selection.kind === "ids") counts.unknown = selection.ids.size;
     return counts;
   }
 
-  async #changeFound(topic: Topic, search: EventSearch, how: ChangeRun): Promise<void> {
+  async #changeFound(topic: Topic, search: EventSearchGenerator, how: ChangeRun): Promise<void> {
     let batch: MatchingOffsets[] = [];
     let events = 0;
     for (const found of search) {
@@ -313,7 +324,7 @@ export class EventChangeService {
     while (at < batch.length) {
       const changed = await this.#shard.execute((tx) => {
         // The topic may have been deleted meanwhile, and its rows with it.
-        if (this.#catalog.find(topic.ref) !== topic) return new ChangeCounts();
+        if (this.#catalog.find(topic.ref) !== topic) return new EventCountsByState();
         // Use the disk reserve, because cancelling must work on a full disk, and its history note
         // may take more space than the short event that is removed.
         if (how.change.kind === "cancel") tx.useReserve();
@@ -330,11 +341,21 @@ export class EventChangeService {
   }
 
   /** Removes the id's entry from the dedup index: its event no longer exists. */
-  #forgetId({ partition, offset }: EventLocation, block: Block): void {
+  #forgetId({ partition, offset }: EventLocation, block: EventBlock): void {
     const start = block.start(offset - block.firstOffset);
-    const id = findIdRange(block.bytes, start, start + block.length(offset - block.firstOffset));
-    const hash1 = dedupHash1(partition.topic.id, primaryIdHash(block.bytes, id.start, id.end));
-    const hash2 = dedupHash2(partition.topic.id, secondaryIdHash(block.bytes, id.start, id.end));
+    const id = findEventIdByteRange(
+      block.bytes,
+      start,
+      start + block.length(offset - block.firstOffset),
+    );
+    const hash1 = primaryDedupHash(
+      partition.topic.id,
+      primaryIdHash(block.bytes, id.start, id.end),
+    );
+    const hash2 = secondaryDedupHash(
+      partition.topic.id,
+      secondaryIdHash(block.bytes, id.start, id.end),
+    );
     this.#dedup.remove(hash1, hash2, partition.number, offset);
   }
 }
@@ -351,7 +372,7 @@ class ChangeStep {
   readonly #pending: PendingEventEditor;
   readonly #fired: FiredEventEditor;
   readonly #change: EventChange;
-  readonly #counts = new ChangeCounts();
+  readonly #counts = new EventCountsByState();
   readonly #tx: Transaction;
   readonly #hooks: StepHooks;
   readonly #changed: ChangedEvent[] = [];
@@ -374,18 +395,18 @@ class ChangeStep {
   add({ partition, offsets }: MatchingOffsets): void {
     this.#events += offsets.length + LOOKUP_EVENTS;
     for (const offset of offsets) {
-      const place = { partition, offset };
-      const isPending = this.#pending.add(place);
+      const location = { partition, offset };
+      const isPending = this.#pending.add(location);
       if (isPending) this.#changed.push({ partition, offset, hasFired: false });
-      if (isPending || this.#fired.has(place)) continue;
+      if (isPending || this.#fired.has(location)) continue;
       this.#events += LOOKUP_EVENTS;
-      const state = this.#fired.add(place);
+      const state = this.#fired.add(location);
       this.#counts.add(state);
       if (isUnfinished(state)) this.#changed.push({ partition, offset, hasFired: true });
     }
   }
 
-  store(): ChangeCounts {
+  store(): EventCountsByState {
     const change = this.#change;
     const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, change);
     this.#counts.pending += this.#pending.store();

@@ -12,7 +12,7 @@ import { findEventsById } from "../dedup/find-event.ts";
 import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
-import { matchEventsAtOffsets, scanPending } from "./pending-scan.ts";
+import { matchEventsAtOffsets, scanPendingEvents } from "./pending-scan.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { idMatcher } from "./select.ts";
@@ -27,12 +27,12 @@ const FIRED_PER_STEP = 100_000;
 const RETRIES_PER_STEP = 1024;
 
 /** The views that a search reads: `tip` (the newest state) for id lookups, `view` for scans. */
-export interface SearchViews {
+export interface EventSearchReadViews {
   readonly tip: ReadView;
   readonly view: ReadView;
 }
 
-export type EventSearch = Generator<MatchingOffsets | undefined, void>;
+export type EventSearchGenerator = Generator<MatchingOffsets | undefined, void>;
 
 export interface EventSearchRequest {
   readonly topic: Topic;
@@ -43,10 +43,10 @@ export interface EventSearchRequest {
 
 /** Returns a search for the selected events of the topic. */
 export function searchEvents(
-  views: SearchViews,
+  views: EventSearchReadViews,
   index: DedupIndex,
   wanted: EventSearchRequest,
-): EventSearch {
+): EventSearchGenerator {
   const { topic, selection, unknown } = wanted;
   if (selection.kind === "matching") return searchAll(views.view, topic, selection.matches);
   return searchIds(views, index, { topic, ids: selection.ids, unknown });
@@ -60,15 +60,15 @@ export function* searchRepeatedIds(
   view: ReadView,
   topic: Topic,
   ids: ReadonlySet<string>,
-): EventSearch {
+): EventSearchGenerator {
   if (ids.size > 0) yield* searchAll(view, topic, idMatcher(ids));
 }
 
 function* searchIds(
-  views: SearchViews,
+  views: EventSearchReadViews,
   index: DedupIndex,
   wanted: Omit<EventSearchRequest, "selection"> & { readonly ids: ReadonlySet<string> },
-): EventSearch {
+): EventSearchGenerator {
   const { topic, ids, unknown } = wanted;
   const found = new Map<Partition, OffsetSet>();
   const often = new Set<string>();
@@ -76,10 +76,10 @@ function* searchIds(
   for (const id of ids) {
     // Read the newest state, so that an id is found even before its publish is durable.
     const known = findEventsById({ tip: views.tip, view: views.tip }, index, { topic, id });
-    const places = known.hasMore ? [] : known.places;
+    const locations = known.hasMore ? [] : known.places;
     if (known.hasMore) often.add(id);
-    else if (places.length === 0) unknown.add(id);
-    for (const { partition, offset } of places) {
+    else if (locations.length === 0) unknown.add(id);
+    for (const { partition, offset } of locations) {
       let offsets = found.get(partition);
       if (offsets === undefined) found.set(partition, (offsets = new OffsetSet()));
       offsets.add(offset, 1);
@@ -87,20 +87,24 @@ function* searchIds(
     if (++looked % IDS_PER_STEP === 0) yield undefined;
   }
   // Yield the events in offset order, so that each block is read and written once.
-  for (const [partition, offsets] of found) yield* inParts(partition, offsets);
+  for (const [partition, offsets] of found) yield* offsetsInBatches(partition, offsets);
   yield* searchRepeatedIds(views.view, topic, often);
 }
 
-function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventSearch {
+function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventSearchGenerator {
   for (const partition of topic.partitions) {
-    yield* scanPending(view, partition, matches);
+    yield* scanPendingEvents(view, partition, matches);
     yield* scanFired(view, partition, matches);
     yield* scanRetries(view, partition, matches);
   }
 }
 
 /** Scans the fired events that some group may not have finished, or all if there is no group. */
-function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher): EventSearch {
+function* scanFired(
+  view: ReadView,
+  partition: Partition,
+  matches: EventMatcher,
+): EventSearchGenerator {
   let from = Number.POSITIVE_INFINITY;
   for (const { ephemeral, settledSequence } of partition.positions) {
     if (!ephemeral) from = Math.min(from, settledSequence);
@@ -120,7 +124,11 @@ function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher)
   }
 }
 
-function* scanRetries(view: ReadView, partition: Partition, matches: EventMatcher): EventSearch {
+function* scanRetries(
+  view: ReadView,
+  partition: Partition,
+  matches: EventMatcher,
+): EventSearchGenerator {
   let examined = 0;
   for (const group of partition.positions) {
     // Yield the events in offset order, so that each block is written once.
@@ -131,11 +139,11 @@ function* scanRetries(view: ReadView, partition: Partition, matches: EventMatche
       if (matches(bytes, 0, bytes.length)) offsets.add(offset, 1);
       if (++examined % RETRIES_PER_STEP === 0) yield undefined;
     }
-    yield* inParts(partition, offsets);
+    yield* offsetsInBatches(partition, offsets);
   }
 }
 
-function* inParts(partition: Partition, offsets: OffsetSet): EventSearch {
+function* offsetsInBatches(partition: Partition, offsets: OffsetSet): EventSearchGenerator {
   for (let offset = offsets.next(0); offset >= 0;) {
     const part: number[] = [];
     for (; offset >= 0 && part.length < IDS_PER_STEP; offset = offsets.next(offset + 1)) {

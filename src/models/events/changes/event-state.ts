@@ -35,7 +35,7 @@ export function isUnfinished(state: EventState): boolean {
 /**
  * The number of selected events in each state. See ChangedEvents in engine/events/events-api.ts.
  */
-export class ChangeCounts {
+export class EventCountsByState {
   pending = 0;
   ready = 0;
   retrying = 0;
@@ -59,7 +59,7 @@ export class ChangeCounts {
     else this[state]++;
   }
 
-  addAll(counts: ChangeCounts): void {
+  addAll(counts: EventCountsByState): void {
     this.pending += counts.pending;
     this.ready += counts.ready;
     this.retrying += counts.retrying;

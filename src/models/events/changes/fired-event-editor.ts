@@ -10,8 +10,8 @@
  * event skip the new copy.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Block } from "../topics/block.ts";
-import { replaceBlock } from "../topics/edited-block.ts";
+import type { EventBlock } from "../topics/block.ts";
+import { editAndStoreBlock } from "../topics/edited-block.ts";
 import type { EventState } from "./event-state.ts";
 import { isUnfinished } from "./event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
@@ -24,7 +24,7 @@ import type { GroupPartitionState } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 import { readScheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
 import type { HistoryRecorder } from "../topics/note.ts";
-import { createChangeNote } from "../topics/note.ts";
+import { createCancelOrRescheduleEntry } from "../topics/note.ts";
 
 export interface FiredEventEditorHooks {
   /** The deliveries that consumers currently hold. */
@@ -32,7 +32,7 @@ export interface FiredEventEditorHooks {
   /** Revokes a delivery whose event was cancelled. */
   revoke(delivery: Delivery): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
-  onCancelled(place: EventLocation, block: Block): void;
+  onCancelled(location: EventLocation, block: EventBlock): void;
   /** Publishes encoded events without checking for duplicate ids, and returns their offsets. */
   publish(tx: Transaction, partition: Partition, events: readonly Uint8Array[]): number[];
   readonly history: HistoryRecorder;
@@ -66,13 +66,13 @@ export class FiredEventEditor {
   }
 
   /** Adds the event unless it is finished, and returns its state. */
-  add(place: EventLocation): EventState {
-    const change = this.#states.find(place);
+  add(location: EventLocation): EventState {
+    const change = this.#states.find(location);
     const state = this.#states.combinedState(change);
     if (!isUnfinished(state)) return state;
-    let changes = this.#changes.get(place.partition);
-    if (changes === undefined) this.#changes.set(place.partition, (changes = new Map()));
-    changes.set(place.offset, change);
+    let changes = this.#changes.get(location.partition);
+    if (changes === undefined) this.#changes.set(location.partition, (changes = new Map()));
+    changes.set(location.offset, change);
     const { firstOffset, bytes } = change.block ?? {};
     if (firstOffset !== this.#lastBlock) this.#bytes += bytes?.length ?? 0;
     this.#lastBlock = firstOffset;
@@ -87,7 +87,7 @@ export class FiredEventEditor {
   store(at?: number): void {
     for (const [partition, changes] of this.#changes) {
       const moves = at === undefined ? [] : this.#movesOf(changes.values());
-      for (const change of changes.values()) this.#note(change, at);
+      for (const change of changes.values()) this.#recordHistory(change, at);
       this.#cancel(partition, changes);
       if (at === undefined || moves.length === 0) continue;
       const events = moves.map(({ event }) => withScheduleTime(event, at));
@@ -120,10 +120,10 @@ export class FiredEventEditor {
     return event;
   }
 
-  #note(change: FiredEvent, at: number | undefined): void {
+  #recordHistory(change: FiredEvent, at: number | undefined): void {
     const event = this.#eventOf(change);
     if (event === undefined) return;
-    const note = createChangeNote(readScheduleTime(event, 0, event.length), at);
+    const note = createCancelOrRescheduleEntry(readScheduleTime(event, 0, event.length), at);
     this.#hooks.history.note(this.#tx, { topic: change.partition.topic, event, note });
   }
 
@@ -159,7 +159,7 @@ export class FiredEventEditor {
     for (; (offsets[end] ?? Number.POSITIVE_INFINITY) < block.endOffset; end++) {
       isChanged[(offsets[end] as number) - block.firstOffset] = 1;
     }
-    replaceBlock(this.#tx, partition, { block, isChanged, change: { kind: "cancel" } });
+    editAndStoreBlock(this.#tx, partition, { block, isChanged, change: { kind: "cancel" } });
     this.#tx.onDurable(() => {
       for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
         this.#hooks.onCancelled({ partition, offset: block.firstOffset + k }, block);

@@ -1,6 +1,6 @@
 /** Determines the state of a fired event from the progress of each group. */
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import { findDueSpan } from "../topics/due-index.ts";
 import type { EventState } from "./event-state.ts";
 import { combineGroupStates } from "./event-state.ts";
@@ -14,20 +14,20 @@ import type { Partition } from "../topics/partition.ts";
 export interface FiredEvent extends FiredEventLocation {
   readonly partition: Partition;
   /** The block that contains the event, or undefined if the event was removed from its block. */
-  readonly block: Block | undefined;
+  readonly block: EventBlock | undefined;
 }
 
 /** Returns the state of an event. `open` lists the deliveries that consumers currently hold. */
 export function eventStateAt(
   view: ReadView,
   open: Iterable<Delivery>,
-  place: EventLocation,
+  location: EventLocation,
 ): EventState {
   // Check this first, because searching the fired log is slow for an overdue event that has not
   // fired yet.
-  if (isPending(view, place)) return "pending";
+  if (isPending(view, location)) return "pending";
   const states = new FiredEventStateReader(view, open);
-  return states.combinedState(states.find(place));
+  return states.combinedState(states.find(location));
 }
 
 export function isPending(view: ReadView, { partition, offset }: EventLocation): boolean {
@@ -103,7 +103,7 @@ export class FiredEventStateReader {
   }
 }
 
-function isIn(block: Block | undefined, offset: number): boolean {
+function isIn(block: EventBlock | undefined, offset: number): boolean {
   return block !== undefined && offset >= block.firstOffset && offset < block.endOffset;
 }
 

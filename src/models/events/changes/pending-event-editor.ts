@@ -10,10 +10,10 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import { deleteDueSpan, dueSpanKey, findDueSpan, putDueSpan } from "../topics/due-index.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
-import { replaceBlock } from "../topics/edited-block.ts";
+import { editAndStoreBlock } from "../topics/edited-block.ts";
 import { appendFiredLog } from "../topics/fired.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { findBlock } from "../topics/lookup.ts";
@@ -21,7 +21,7 @@ import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import type { HistoryRecorder } from "../topics/note.ts";
-import { createChangeNote } from "../topics/note.ts";
+import { createCancelOrRescheduleEntry } from "../topics/note.ts";
 
 export type EventChange =
   | { readonly kind: "cancel" }
@@ -36,13 +36,13 @@ export interface PendingEventEditorHooks {
   /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
-  onCancelled(place: EventLocation, block: Block): void;
+  onCancelled(place: EventLocation, block: EventBlock): void;
   readonly history: HistoryRecorder;
 }
 
 /** An unmodified block, and which of its events are to be changed. */
 interface Edit {
-  readonly block: Block;
+  readonly block: EventBlock;
   /** One flag for each event of the block: 1 if the event is to be changed. */
   readonly isChanged: Uint8Array;
 }
@@ -163,8 +163,8 @@ export class PendingEventEditor {
     });
     const offsets = Float64Array.from(edits.offsets).sort();
     this.#shortenSpans(edits, offsets);
-    this.#note(edits, change);
-    for (const edit of edits.blocks.values()) replaceBlock(tx, partition, { ...edit, change });
+    this.#recordHistory(edits, change);
+    for (const edit of edits.blocks.values()) editAndStoreBlock(tx, partition, { ...edit, change });
     if (change.kind === "cancel") {
       partition.cancelled += offsets.length;
       this.#reportCancelled(edits);
@@ -187,10 +187,10 @@ export class PendingEventEditor {
     }
   }
 
-  #note({ partition: { topic }, blocks }: PartitionEdits, change: BlockChange): void {
+  #recordHistory({ partition: { topic }, blocks }: PartitionEdits, change: BlockChange): void {
     for (const { block, isChanged } of blocks.values()) {
       for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
-        const note = createChangeNote(
+        const note = createCancelOrRescheduleEntry(
           block.due(k),
           change.kind === "cancel" ? undefined : change.at,
         );

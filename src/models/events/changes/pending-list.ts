@@ -7,11 +7,11 @@ import type { LongReadRunner } from "../topics/long-reads.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { mergeDueIndexes } from "./pending-merge.ts";
 import type { DueOrderPosition } from "./pending-merge.ts";
-import { PageByteBudget, eventResponseBytes } from "../topics/page-size.ts";
+import { PageByteBudget, estimateEventResponseBytes } from "../topics/page-size.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** The maximum number of events read in one tick of the event loop. */
@@ -71,7 +71,7 @@ class PageReader {
 
   readSlice(view: ReadView): void {
     const end = this.#items.length + SLICE_EVENTS;
-    let block: Block | undefined;
+    let block: EventBlock | undefined;
     for (const span of mergeDueIndexes(view, this.#topic.partitions, this.#position)) {
       if (span.due >= this.#range.to) break;
       const { partition, due } = span;
@@ -91,13 +91,13 @@ class PageReader {
   }
 
   /** Adds the event to the page unless it was removed. Returns false if the event does not fit. */
-  #take(block: Block | undefined, partition: Partition, offset: number): boolean {
+  #take(block: EventBlock | undefined, partition: Partition, offset: number): boolean {
     const position = offset - (block?.firstOffset ?? 0);
     if (block === undefined || block.isGone(position)) return true;
     const { createdAt } = block;
     const bytes = block.event(position);
     const event = decodeEvent({ bytes, partition: partition.number, offset, createdAt });
-    if (this.#budget.take(eventResponseBytes(event))) this.#items.push(event);
+    if (this.#budget.take(estimateEventResponseBytes(event))) this.#items.push(event);
     else this.#isFull = true;
     return !this.#isFull;
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { mergeDueIndexes, positionBefore } from "./pending-merge.ts";
+import { mergeDueIndexes, positionBeforeDueTime } from "./pending-merge.ts";
 
 const topic = "t";
 
@@ -25,7 +25,7 @@ test("mergeDueIndexes() resumes in order after any event of the topic", async ()
     }
     return places;
   };
-  const all = rest(positionBefore(0));
+  const all = rest(positionBeforeDueTime(0));
   assert.equal(all.length, 100);
   const inOrder = all.toSorted(([a = 0, b = 0, c = 0], [d = 0, e = 0, f = 0]) => {
     return a - d || b - e || c - f;
@@ -35,7 +35,7 @@ test("mergeDueIndexes() resumes in order after any event of the topic", async ()
     assert.deepEqual(rest({ due, partition, offset }), all.slice(i + 1));
   }
   assert.deepEqual(
-    rest(positionBefore(now + 11)),
+    rest(positionBeforeDueTime(now + 11)),
     all.filter(([due = 0]) => due >= now + 11),
   );
   await db.close();

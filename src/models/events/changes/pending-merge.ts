@@ -18,29 +18,29 @@ export interface DueOrderPosition {
 }
 
 /** A range of consecutive events with the same due time, together with its partition. */
-export interface PartitionSpan extends DueSpan {
+export interface DueSpanWithPartition extends DueSpan {
   readonly partition: Partition;
 }
 
 interface Cursor {
   readonly rows: Iterator<Row>;
-  span: PartitionSpan;
+  span: DueSpanWithPartition;
 }
 
 /** Returns whether `a` sorts before `b`. The spans must not overlap. */
-function isEarlier(a: PartitionSpan, b: PartitionSpan): boolean {
+function isEarlier(a: DueSpanWithPartition, b: DueSpanWithPartition): boolean {
   if (a.due !== b.due) return a.due < b.due;
   if (a.partition !== b.partition) return a.partition.number < b.partition.number;
   return a.offset < b.offset;
 }
 
 /** Returns a position that precedes every event due at `from` or later. */
-export function positionBefore(from: number): DueOrderPosition {
+export function positionBeforeDueTime(from: number): DueOrderPosition {
   return { due: from, partition: -1, offset: -1 };
 }
 
 /** Returns the part of the span that follows the position. */
-function cutAfter(span: PartitionSpan, after: DueOrderPosition): PartitionSpan {
+function cutAfter(span: DueSpanWithPartition, after: DueOrderPosition): DueSpanWithPartition {
   if (span.due !== after.due || span.partition.number !== after.partition) return span;
   const skipped = Math.max(0, after.offset + 1 - span.offset);
   return { ...span, offset: span.offset + skipped, count: span.count - skipped };
@@ -54,7 +54,7 @@ export function* mergeDueIndexes(
   view: ReadView,
   partitions: readonly Partition[],
   after: DueOrderPosition,
-): Generator<PartitionSpan, void> {
+): Generator<DueSpanWithPartition, void> {
   const cursors = new Heap<Cursor>((a, b) => isEarlier(a.span, b.span));
   const opened: Cursor[] = [];
   try {

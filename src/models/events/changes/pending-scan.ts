@@ -31,7 +31,7 @@ export interface MatchingOffsets {
  * Yields the partition's matching pending events, and undefined where the caller may let the event
  * loop run.
  */
-export function* scanPending(
+export function* scanPendingEvents(
   view: ReadView,
   partition: Partition,
   matches: EventMatcher,

@@ -3,8 +3,8 @@ import { CronosError } from "../../../base/errors.ts";
 import { stringifyIfNumber } from "../../../base/number-text.ts";
 import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import type { WithTopicRef } from "../messages/topic-ref.ts";
-import { FieldReader } from "../messages/field-reader.ts";
-import { findIdRange } from "../messages/stored-event.ts";
+import { ProtobufFieldReader } from "../messages/field-reader.ts";
+import { findEventIdByteRange } from "../messages/stored-event.ts";
 
 /** The maximum number of ids in one selector. */
 export const SELECTED_IDS_MAX = 100_000;
@@ -25,8 +25,8 @@ export type EventSelection =
   | { readonly kind: "matching"; readonly matches: EventMatcher };
 
 const META = 5;
-const reader = new FieldReader();
-const entryReader = new FieldReader();
+const reader = new ProtobufFieldReader();
+const entryReader = new ProtobufFieldReader();
 
 /** Compiles a selector. Throws INVALID_ARGUMENT if the selector is invalid. */
 export function compileEventSelector(selector: WithTopicRef<EventSelectorInput>): EventSelection {
@@ -43,8 +43,8 @@ export function compileEventSelector(selector: WithTopicRef<EventSelectorInput>)
 /** Matches events with one of these ids. */
 export function idMatcher(ids: ReadonlySet<string>): EventMatcher {
   return (bytes, start, end) => {
-    const place = findIdRange(bytes, start, end);
-    return ids.has(bytes.toString("utf8", place.start, place.end));
+    const idRange = findEventIdByteRange(bytes, start, end);
+    return ids.has(bytes.toString("utf8", idRange.start, idRange.end));
   };
 }
 
@@ -64,7 +64,7 @@ export function prefixMatcher(prefix: string): EventMatcher {
   checkWellFormedUnicode("Event selector prefix", prefix);
   const wanted = Buffer.from(prefix, "utf8");
   return (bytes, start, end) => {
-    const id = findIdRange(bytes, start, end);
+    const id = findEventIdByteRange(bytes, start, end);
     if (id.end - id.start < wanted.length) return false;
     return wanted.compare(bytes, id.start, id.start + wanted.length) === 0;
   };

@@ -8,7 +8,7 @@ import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { Shard } from "../../../shard/shard.ts";
 import { openMemoryTree } from "../../../store/memory/memory-tree.ts";
 import { TopicCatalog } from "../topics/catalog.ts";
-import { DedupMaintenance } from "./dedup-maintenance.ts";
+import { DedupIndexMaintainer } from "./dedup-maintenance.ts";
 import { TABLE_ENTRIES_MAX } from "./dedup-table.ts";
 import { EventList } from "../messages/event-list.ts";
 import { loadPartition } from "../topics/partition-checkpoint.ts";
@@ -42,14 +42,14 @@ class Database {
     onRemoved: () => {},
     onPartitions: () => {},
   });
-  readonly keeper: DedupMaintenance;
+  readonly keeper: DedupIndexMaintainer;
   readonly #publisher: Publisher;
   readonly #list = new EventList();
 
   constructor(clock: SimulatedClock, shard: Shard) {
     this.clock = clock;
     this.shard = shard;
-    this.keeper = new DedupMaintenance(shard, clock, this.catalog);
+    this.keeper = new DedupIndexMaintainer(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.keeper.index, {
       wallNow: () => clock.now(),
       onPublished: (partition, { bytes }) => this.keeper.published(partition, bytes),
@@ -132,7 +132,7 @@ class Database {
   }
 }
 
-test("DedupMaintenance.start() knows the ids of stored blocks", async () => {
+test("DedupIndexMaintainer.start() knows the ids of stored blocks", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -143,7 +143,7 @@ test("DedupMaintenance.start() knows the ids of stored blocks", async () => {
   assert.equal(database.publishRange(1000, 1010), 0);
 });
 
-test("DedupMaintenance.start() does not advance the coverage too early when the ids fill several tables", async () => {
+test("DedupIndexMaintainer.start() does not advance the coverage too early when the ids fill several tables", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const count = TABLE_ENTRIES_MAX + 20_000;
@@ -163,7 +163,7 @@ test("DedupMaintenance.start() does not advance the coverage too early when the 
   assert.equal(database.publish(sample), sample.length);
 });
 
-test("DedupMaintenance.published() flushes ids before too many uncovered bytes accumulate", async () => {
+test("DedupIndexMaintainer.published() flushes ids before too many uncovered bytes accumulate", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -180,7 +180,7 @@ test("DedupMaintenance.published() flushes ids before too many uncovered bytes a
   assert.equal(database.publish(ids), ids.length);
 });
 
-test("DedupMaintenance gives a duplicate the original's offset after a restart", async () => {
+test("DedupIndexMaintainer gives a duplicate the original's offset after a restart", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -195,7 +195,7 @@ test("DedupMaintenance gives a duplicate the original's offset after a restart",
   assert.equal(database.offset("a"), first);
 });
 
-test("DedupMaintenance.published() also advances the coverage over repeated ids", async () => {
+test("DedupIndexMaintainer.published() also advances the coverage over repeated ids", async () => {
   const database = await Database.open(new MemoryLog(), new SimulatedClock());
   database.publish(["a", "b", "c", "d"]);
   database.keeper.index.freeze();
@@ -208,7 +208,7 @@ test("DedupMaintenance.published() also advances the coverage over repeated ids"
   assert.ok(database.reach > 30);
 });
 
-test("DedupMaintenance.expire() drops segments that are too old", async () => {
+test("DedupIndexMaintainer.expire() drops segments that are too old", async () => {
   const clock = new SimulatedClock();
   const database = await Database.open(new MemoryLog(), clock);
   for (let k = 0; k < 5; k++) {
@@ -223,7 +223,7 @@ test("DedupMaintenance.expire() drops segments that are too old", async () => {
   }
 });
 
-test("DedupMaintenance stays exact when the log fails", async () => {
+test("DedupIndexMaintainer stays exact when the log fails", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const database = await Database.open(log, clock);

@@ -12,28 +12,28 @@ import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Block } from "../topics/block.ts";
+import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
-import type { IndexedOffsetsWriter } from "./dedup.ts";
-import { DedupIndex, REPLACED_ENTRIES_MAX } from "./dedup.ts";
+import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
+import type { DedupCheckpointWriter } from "./dedup.ts";
+import { DedupIndex, REPLACED_ENTRIES_PER_ID_MAX } from "./dedup.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
 import { dedupHashesOf } from "./find-event.ts";
-import { eventProgressOf } from "./known-id.ts";
+import { eventCompletionStateOf } from "./known-id.ts";
 import type { LocatedEvent } from "./known-id.ts";
 import type { IdToRetain } from "./needed-ids.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset, dedupCoverageKey } from "../topics/rows.ts";
-import { findIdRange } from "../messages/stored-event.ts";
+import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /**
  * The limit on the size of the blocks whose ids are not in segments yet. Reading this many bytes at
  * startup takes about 0.2 s.
  */
-const UNREACHED_BYTES_MAX = 64 * 1024 * 1024;
+const UNFLUSHED_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * The number of write steps (about 0.3 ms each) per tick when the background work falls behind:
  * this many for each table beyond the first that waits to be written, or when too many segments
@@ -47,10 +47,10 @@ const FILLED_IDS_MAX = 50_000;
 
 interface PartitionBlock {
   readonly partition: Partition;
-  readonly block: Block;
+  readonly block: EventBlock;
 }
 
-export class DedupMaintenance {
+export class DedupIndexMaintainer {
   readonly index: DedupIndex;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -58,8 +58,8 @@ export class DedupMaintenance {
   /** The partitions that have ids in the active table. */
   #touched = new Set<Partition>();
   /** The total size of the blocks whose ids are in the active table. */
-  #unreachedBytes = 0;
-  #unreachedBytesMax = UNREACHED_BYTES_MAX;
+  #unflushedBytes = 0;
+  #unflushedBytesMax = UNFLUSHED_BYTES_MAX;
   /** Whether start() is adding the ids of stored blocks. */
   #isFilling = false;
   #filledIds = 0;
@@ -79,8 +79,8 @@ export class DedupMaintenance {
    * Loads the index from its segments and from the blocks that they do not cover. The next startup
    * will read at most `unreachedBytesMax` bytes of blocks; a lower limit causes more merging.
    */
-  start(view: ReadView, unreachedBytesMax = UNREACHED_BYTES_MAX): void {
-    this.#unreachedBytesMax = unreachedBytesMax;
+  start(view: ReadView, unreachedBytesMax = UNFLUSHED_BYTES_MAX): void {
+    this.#unflushedBytesMax = unreachedBytesMax;
     this.index.load(view);
     this.#isFilling = true;
     for (const topic of this.#catalog.topics()) {
@@ -90,7 +90,7 @@ export class DedupMaintenance {
     // Tables that filled up during loading do not store the offsets up to which ids are indexed, so
     // write one more table that does.
     const bytesMax = Math.min(FILLED_BYTES_MAX, unreachedBytesMax);
-    const hasReadMuch = this.#unreachedBytes > bytesMax || this.#filledIds > FILLED_IDS_MAX;
+    const hasReadMuch = this.#unflushedBytes > bytesMax || this.#filledIds > FILLED_IDS_MAX;
     if (this.index.backlog > 0 || hasReadMuch) this.#isFreezeDue = true;
     this.#schedule();
   }
@@ -98,8 +98,8 @@ export class DedupMaintenance {
   /** Records that a publish added `bytes` bytes of events to the partition. */
   published(partition: Partition, bytes: number): void {
     this.#touched.add(partition);
-    this.#unreachedBytes += bytes;
-    if (this.#unreachedBytes >= this.#unreachedBytesMax) this.#isFreezeDue = true;
+    this.#unflushedBytes += bytes;
+    if (this.#unflushedBytes >= this.#unflushedBytesMax) this.#isFreezeDue = true;
     this.#schedule();
   }
 
@@ -107,8 +107,8 @@ export class DedupMaintenance {
    * Indexes a block that was moved here from another shard. The real topic has no partitions here
    * until the move ends, so `topic` is a temporary object that has them.
    */
-  indexMovedBlock(view: ReadView, topic: Topic, place: PartitionBlock): void {
-    this.#addBlock(view, topic, place);
+  indexMovedBlock(view: ReadView, topic: Topic, partitionBlock: PartitionBlock): void {
+    this.#addBlock(view, topic, partitionBlock);
     this.#schedule();
   }
 
@@ -132,7 +132,7 @@ export class DedupMaintenance {
 
   /** Ensures that the event has an index entry that survives expire(before). */
   renew({ topic, number }: Partition, { offset, event }: IdToRetain, before: number): void {
-    const { start, end } = findIdRange(event, 0, event.length);
+    const { start, end } = findEventIdByteRange(event, 0, event.length);
     const hashes = dedupHashesOf(topic, event.subarray(start, end));
     this.index.renew(hashes, this.#shard.tip, { partition: number, offset, before });
   }
@@ -194,7 +194,7 @@ export class DedupMaintenance {
     this.#isFreezeDue = false;
   }
 
-  #coverage(): IndexedOffsetsWriter {
+  #coverage(): DedupCheckpointWriter {
     // Store no offsets during loading, because a partition's offset may be ahead of the ids that
     // have been added.
     if (this.#isFilling) return () => {};
@@ -203,7 +203,7 @@ export class DedupMaintenance {
       offset: partition.appliedOffset,
     }));
     this.#touched = new Set();
-    this.#unreachedBytes = 0;
+    this.#unflushedBytes = 0;
     return (tx) => {
       for (const { partition, offset } of reach) {
         const { topic, number } = partition;
@@ -222,8 +222,8 @@ export class DedupMaintenance {
     const { blocksPrefix, blocksEnd } = partition;
     let isRead = false;
     for (const [key, row] of view.range(blocksPrefix + encodeKeyU48(from), blocksEnd)) {
-      this.#unreachedBytes += row.length;
-      this.#addBlock(view, topic, { partition, block: new Block(row, blockKeyOffset(key)) });
+      this.#unflushedBytes += row.length;
+      this.#addBlock(view, topic, { partition, block: new EventBlock(row, blockKeyOffset(key)) });
       isRead = true;
     }
     // Add the partition only after the loop, so that a table that fills up in the loop does not
@@ -250,9 +250,9 @@ export class DedupMaintenance {
     const { partition, block, position } = event;
     const { bytes, createdAt } = block;
     const start = block.start(position);
-    const id = findIdRange(bytes, start, start + block.length(position));
-    const hash1 = dedupHash1(topic.id, primaryIdHash(bytes, id.start, id.end));
-    const hash2 = dedupHash2(topic.id, secondaryIdHash(bytes, id.start, id.end));
+    const id = findEventIdByteRange(bytes, start, start + block.length(position));
+    const hash1 = primaryDedupHash(topic.id, primaryIdHash(bytes, id.start, id.end));
+    const hash2 = secondaryDedupHash(topic.id, secondaryIdHash(bytes, id.start, id.end));
     const own = { partition: partition.number, offset: block.firstOffset + position };
     let first: LocatedEvent | undefined;
     let entries = 0;
@@ -270,11 +270,11 @@ export class DedupMaintenance {
     });
     if (isThere) return;
     if (first !== undefined) {
-      const isFull = entries >= REPLACED_ENTRIES_MAX;
+      const isFull = entries >= REPLACED_ENTRIES_PER_ID_MAX;
       // Ask for the earlier event's progress only if the topic is open here. While it is being
       // moved to this shard, its groups are not known yet.
       const isOpen = this.#catalog.find(topic.ref) === topic;
-      if (isOpen ? eventProgressOf(view, first) === "unfinished" : isFull) {
+      if (isOpen ? eventCompletionStateOf(view, first) === "unfinished" : isFull) {
         return this.index.addRepeat([hash1, hash2], view, own);
       }
       if (isFull) this.index.remove(hash1, hash2, first.partition.number, first.offset);

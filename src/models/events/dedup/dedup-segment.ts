@@ -23,8 +23,8 @@ import { readKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { bloomFilterMayContain, isBloomFilterSize } from "../../../base/bloom-filter.ts";
-import type { CandidateVisitor } from "./dedup-table.ts";
-import { WORDS_PER_ENTRY, entryOffset, entryPartition } from "./dedup-table.ts";
+import type { DedupCandidateVisitor } from "./dedup-table.ts";
+import { WORDS_PER_ENTRY, decodeEntryEventOffset, decodeEntryPartition } from "./dedup-table.ts";
 import {
   dedupPageKey,
   dedupPagesPrefix,
@@ -88,7 +88,11 @@ export class DedupSegment {
   }
 
   /** Visits the entries with these hashes. Returns true if the visitor stopped the search. */
-  candidates(hashes: readonly [number, number], view: ReadView, visit: CandidateVisitor): boolean {
+  candidates(
+    hashes: readonly [number, number],
+    view: ReadView,
+    visit: DedupCandidateVisitor,
+  ): boolean {
     const [hash1, hash2] = hashes;
     for (let page = this.#firstPage(hash1); page < this.#firstHashes.length; page++) {
       const words = readDedupPage(view, this, page);
@@ -96,7 +100,10 @@ export class DedupSegment {
         if (words[at] !== hash1 || (words[at + 1] as number) > hash2) return false;
         if (words[at + 1] !== hash2) continue;
         const high = words[at + 3] as number;
-        if (visit(entryPartition(high), entryOffset(words[at + 2] as number, high))) return true;
+        if (
+          visit(decodeEntryPartition(high), decodeEntryEventOffset(words[at + 2] as number, high))
+        )
+          return true;
       }
       // Equal hashes may continue in the next page.
       if ((this.#firstHashes[page + 1] ?? Number.POSITIVE_INFINITY) > hash1) return false;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import {
   DedupTable,
   WORDS_PER_ENTRY,
@@ -75,21 +75,21 @@ test("DedupTable.add() grows the table, keeps it sorted and loses nothing", () =
   const table = new DedupTable();
   const count = 50_000;
   for (let i = 0; i < count; i++) {
-    assert.ok(table.add(dedupHash1(1, i), dedupHash2(1, i), i % 7, i));
+    assert.ok(table.add(primaryDedupHash(1, i), secondaryDedupHash(1, i), i % 7, i));
   }
   assert.equal(table.count, count);
   assertSorted(words(table));
   for (let i = 0; i < count; i++) {
-    assert.deepEqual(places(table, dedupHash1(1, i), dedupHash2(1, i)), [[i % 7, i]]);
+    assert.deepEqual(places(table, primaryDedupHash(1, i), secondaryDedupHash(1, i)), [[i % 7, i]]);
   }
   for (let i = count; i < 2 * count; i++) {
-    assert.equal(table.find(dedupHash1(1, i), dedupHash2(1, i)), -1);
+    assert.equal(table.find(primaryDedupHash(1, i), secondaryDedupHash(1, i)), -1);
   }
 });
 
 test("DedupTable.add() accepts TABLE_ENTRIES_MAX entries and then returns false", () => {
   const table = new DedupTable();
-  for (let i = 0; i < TABLE_ENTRIES_MAX; i++) assert.ok(table.add(dedupHash1(1, i), i, 0, i));
+  for (let i = 0; i < TABLE_ENTRIES_MAX; i++) assert.ok(table.add(primaryDedupHash(1, i), i, 0, i));
   assert.equal(table.slots, TABLE_SLOTS_MAX);
   assert.equal(table.add(5, 5, 5, 5), false);
   assert.equal(table.count, TABLE_ENTRIES_MAX);
@@ -127,10 +127,10 @@ test("DedupTable.remove() removes one entry and keeps all others findable", () =
 
 test("DedupTable.clear() empties the table and keeps its capacity", () => {
   const table = new DedupTable();
-  for (let i = 0; i < 10_000; i++) table.add(dedupHash1(1, i), i, 0, i);
+  for (let i = 0; i < 10_000; i++) table.add(primaryDedupHash(1, i), i, 0, i);
   const { slots } = table;
   table.clear();
   assert.equal(table.count, 0);
   assert.equal(table.slots, slots);
-  assert.equal(table.find(dedupHash1(1, 5), 5), -1);
+  assert.equal(table.find(primaryDedupHash(1, 5), 5), -1);
 });

@@ -18,7 +18,7 @@
 import { assert } from "../../../base/assert.ts";
 
 /** Receives the location of an event that may have the id. Returns true to stop the search. */
-export type CandidateVisitor = (partition: number, offset: number) => boolean;
+export type DedupCandidateVisitor = (partition: number, offset: number) => boolean;
 
 /** The number of slots in a new table (80 KiB). */
 export const TABLE_SLOTS_MIN = 4096;
@@ -46,12 +46,12 @@ const COPIED_WORDS_MAX = 64;
 const HIGH = 0x100000000;
 
 /** Decodes an entry's offset from its words 2 and 3. */
-export function entryOffset(low: number, high: number): number {
+export function decodeEntryEventOffset(low: number, high: number): number {
   return (high & 0xffff) * HIGH + low;
 }
 
 /** Decodes an entry's partition number from its word 3. */
-export function entryPartition(high: number): number {
+export function decodeEntryPartition(high: number): number {
   return high >>> 16;
 }
 
@@ -120,7 +120,7 @@ export class DedupTable {
   }
 
   /** Visits the entries with these hashes. Returns true if the visitor stopped the search. */
-  candidates(hash1: number, hash2: number, visit: CandidateVisitor): boolean {
+  candidates(hash1: number, hash2: number, visit: DedupCandidateVisitor): boolean {
     for (let entry = this.find(hash1, hash2); entry >= 0; entry = this.next(entry)) {
       if (visit(this.partition(entry), this.offset(entry))) return true;
     }
@@ -154,11 +154,14 @@ export class DedupTable {
   }
 
   partition(entry: number): number {
-    return entryPartition(this.#words[entry + 3] as number);
+    return decodeEntryPartition(this.#words[entry + 3] as number);
   }
 
   offset(entry: number): number {
-    return entryOffset(this.#words[entry + 2] as number, this.#words[entry + 3] as number);
+    return decodeEntryEventOffset(
+      this.#words[entry + 2] as number,
+      this.#words[entry + 3] as number,
+    );
   }
 
   /** Removes one entry, and moves the displaced entries after it down by one slot. */

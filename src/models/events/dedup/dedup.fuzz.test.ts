@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
-import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import { DedupIndex } from "./dedup.ts";
 import { dedupCoverageKey } from "../topics/rows.ts";
 
@@ -108,7 +108,7 @@ class Topic {
 }
 
 function hashesOf(id: number): [number, number] {
-  return [dedupHash1(0, id % HASHES), dedupHash2(0, id % (HASHES / 3))];
+  return [primaryDedupHash(0, id % HASHES), secondaryDedupHash(0, id % (HASHES / 3))];
 }
 
 const id = fc.integer({ min: 0, max: 3 * HASHES });

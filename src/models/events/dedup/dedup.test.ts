@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
-import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import { PROBE_DISTANCE_MAX } from "./dedup-table.ts";
 import { DedupIndex } from "./dedup.ts";
 import { dedupPageKey, dedupCoverageKey } from "../topics/rows.ts";
@@ -25,14 +25,14 @@ class Ids {
   }
 
   addOne(id: number): void {
-    this.index.add(dedupHash1(1, id), dedupHash2(1, id), id % 5, id);
+    this.index.add(primaryDedupHash(1, id), secondaryDedupHash(1, id), id % 5, id);
   }
 
   /** Returns whether the index has the id, verifying the candidates as a real caller does. */
   has(id: number): boolean {
     return this.index.candidates(
-      dedupHash1(1, id),
-      dedupHash2(1, id),
+      primaryDedupHash(1, id),
+      secondaryDedupHash(1, id),
       this.store,
       (part, offset) => {
         return part === id % 5 && offset === id;

@@ -22,18 +22,18 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { repeatedIdHash1 } from "./dedup-hash.ts";
+import { primaryHashOfRepeatedId } from "./dedup-hash.ts";
 import { DedupMergeSource, dedupSegmentsToMerge } from "./dedup-merge.ts";
 import type { DedupEntrySource } from "./dedup-segment-writer.ts";
 import { DedupSegmentWriter } from "./dedup-segment-writer.ts";
 import type { DedupSegment } from "./dedup-segment.ts";
 import { deleteDedupSegment, loadDedupSegments } from "./dedup-segment.ts";
-import type { CandidateVisitor } from "./dedup-table.ts";
+import type { DedupCandidateVisitor } from "./dedup-table.ts";
 import { DedupTable } from "./dedup-table.ts";
 import { dedupPagesPrefix, prefixEnd } from "../topics/rows.ts";
 
 /** Stores, for each partition, the offset below which all ids are in segments. */
-export type IndexedOffsetsWriter = (tx: Transaction) => void;
+export type DedupCheckpointWriter = (tx: Transaction) => void;
 
 /** Runs an operation and returns its result. Throws if the operation was undone. */
 export type DedupOperationRunner = <T>(operation: (tx: Transaction) => T) => T;
@@ -44,12 +44,12 @@ const SEGMENT_ID_MAX = 0xffffffff;
  * id shared by all events would fill the index. A search that finds this many must scan the events
  * for the rest.
  */
-export const ID_REPEATS_MAX = 64;
+export const INDEXED_REPEATS_PER_ID_MAX = 64;
 /**
  * The approximate number of entries that a table keeps for the finished, replaced events of one id.
  * It is limited because every lookup of the id visits them, and an id may be replaced indefinitely.
  */
-export const REPLACED_ENTRIES_MAX = 16;
+export const REPLACED_ENTRIES_PER_ID_MAX = 16;
 
 interface FrozenTable {
   readonly table: DedupTable;
@@ -57,7 +57,7 @@ interface FrozenTable {
    * Stores the offsets up to which ids are in segments once this table is written. A rollback
    * clears it, because those offsets may be assigned again.
    */
-  coverage: IndexedOffsetsWriter | undefined;
+  coverage: DedupCheckpointWriter | undefined;
 }
 
 interface MergeJob {
@@ -66,7 +66,7 @@ interface MergeJob {
 }
 
 export class DedupIndex {
-  readonly #onFreeze: () => IndexedOffsetsWriter;
+  readonly #onFreeze: () => DedupCheckpointWriter;
   #active = new DedupTable();
   /** The tables that wait to be written as segments, oldest first. */
   #frozen: FrozenTable[] = [];
@@ -86,7 +86,7 @@ export class DedupIndex {
    * `onFreeze` is called when a table of ids becomes read-only, which add() can cause in the middle
    * of an operation. It must capture only offsets whose ids have been added.
    */
-  constructor(onFreeze: () => IndexedOffsetsWriter) {
+  constructor(onFreeze: () => DedupCheckpointWriter) {
     this.#onFreeze = onFreeze;
   }
 
@@ -158,7 +158,7 @@ export class DedupIndex {
    * as soon as `visit` returns true. `view` must be the tip. The visitor must not call the index.
    */
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage
-  candidates(hash1: number, hash2: number, view: ReadView, visit: CandidateVisitor): boolean {
+  candidates(hash1: number, hash2: number, view: ReadView, visit: DedupCandidateVisitor): boolean {
     if (this.#active.candidates(hash1, hash2, visit)) return true;
     for (let i = this.#frozen.length - 1; i >= 0; i--) {
       const { table } = this.#frozen[i] as FrozenTable;
@@ -181,24 +181,26 @@ export class DedupIndex {
     this.#active.add(hash1, hash2, partition, offset);
   }
 
-  /** Visits the locations that addRepeat() added for these hashes. See ID_REPEATS_MAX. */
+  /**
+   * Visits the locations that addRepeat() added for these hashes. See INDEXED_REPEATS_PER_ID_MAX.
+   */
   repeats(
     [hash1, hash2]: readonly [number, number],
     view: ReadView,
-    visit: CandidateVisitor,
+    visit: DedupCandidateVisitor,
   ): boolean {
-    return this.candidates(repeatedIdHash1(hash1), hash2, view, visit);
+    return this.candidates(primaryHashOfRepeatedId(hash1), hash2, view, visit);
   }
 
   /** Adds an event whose id has an entry already; candidates() does not visit it. */
   addRepeat(
     hashes: readonly [number, number],
     view: ReadView,
-    place: { readonly partition: number; readonly offset: number },
+    location: { readonly partition: number; readonly offset: number },
   ): void {
     let count = 0;
-    if (this.repeats(hashes, view, () => ++count >= ID_REPEATS_MAX)) return;
-    this.add(repeatedIdHash1(hashes[0]), hashes[1], place.partition, place.offset);
+    if (this.repeats(hashes, view, () => ++count >= INDEXED_REPEATS_PER_ID_MAX)) return;
+    this.add(primaryHashOfRepeatedId(hashes[0]), hashes[1], location.partition, location.offset);
   }
 
   /**
@@ -208,7 +210,7 @@ export class DedupIndex {
   // oxlint-disable-next-line max-params -- the same four as add()
   remove(hash1: number, hash2: number, partition: number, offset: number): boolean {
     const table = this.#active;
-    for (const first of [hash1, repeatedIdHash1(hash1)]) {
+    for (const first of [hash1, primaryHashOfRepeatedId(hash1)]) {
       for (let entry = table.find(first, hash2); entry >= 0; entry = table.next(entry)) {
         if (table.partition(entry) !== partition || table.offset(entry) !== offset) continue;
         table.remove(entry);
@@ -256,7 +258,7 @@ export class DedupIndex {
 
   /**
    * Indexes an existing event again, unless it has an entry that survives `expire(before)`. If its
-   * id already has ID_REPEATS_MAX entries, the event is added as a repeat.
+   * id already has INDEXED_REPEATS_PER_ID_MAX entries, the event is added as a repeat.
    */
   renew(
     [hash1, hash2]: readonly [number, number],
@@ -265,15 +267,16 @@ export class DedupIndex {
   ): void {
     const { partition, offset, before } = event;
     let others = 0;
-    const isOwn: CandidateVisitor = (number, at) => {
+    const isOwn: DedupCandidateVisitor = (number, at) => {
       if (number === partition && at === offset) return true;
       others++;
       return false;
     };
-    if (this.#visit([repeatedIdHash1(hash1), hash2], { view, since: before }, isOwn)) return;
+    if (this.#visit([primaryHashOfRepeatedId(hash1), hash2], { view, since: before }, isOwn))
+      return;
     others = 0;
     if (this.#visit([hash1, hash2], { view, since: before }, isOwn)) return;
-    if (others < ID_REPEATS_MAX) this.add(hash1, hash2, partition, offset);
+    if (others < INDEXED_REPEATS_PER_ID_MAX) this.add(hash1, hash2, partition, offset);
     else this.addRepeat([hash1, hash2], view, event);
   }
 
@@ -281,7 +284,7 @@ export class DedupIndex {
   #visit(
     hashes: readonly [number, number],
     { view, since }: { readonly view: ReadView; readonly since: number },
-    visit: CandidateVisitor,
+    visit: DedupCandidateVisitor,
   ): boolean {
     const [hash1, hash2] = hashes;
     return (

@@ -4,14 +4,14 @@
  * the id for just as long (id-blocks.ts).
  */
 import type { ReadView } from "../../../store/base-tree.ts";
-import { ID_REPEATS_MAX } from "./dedup.ts";
+import { INDEXED_REPEATS_PER_ID_MAX } from "./dedup.ts";
 import type { DedupIndex } from "./dedup.ts";
-import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
 import { findBlock, findStoredEvent } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset } from "../topics/rows.ts";
-import { Block } from "../topics/block.ts";
+import { EventBlock } from "../topics/block.ts";
 import type { Topic } from "../topics/topic.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 
@@ -40,7 +40,7 @@ export function findEventsById(
   const { topic } = event;
   const id = Buffer.from(event.id, "utf8");
   const [hash1, hash2] = dedupHashesOf(topic, id);
-  const places: EventLocation[] = [];
+  const locations: EventLocation[] = [];
   let repeats = 0;
   const visit = (number: number, offset: number): boolean => {
     repeats++;
@@ -48,17 +48,18 @@ export function findEventsById(
     if (partition === undefined) return false;
     // Skip a location that was already found. A publish that was undone and then repeated leaves
     // two index entries for it.
-    if (places.some((each) => each.partition === partition && each.offset === offset)) return false;
+    if (locations.some((each) => each.partition === partition && each.offset === offset))
+      return false;
     const stored = findStoredEvent(views.view, partition, offset);
     if (stored === undefined) return false;
     if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;
-    places.push({ partition, offset });
+    locations.push({ partition, offset });
     return false;
   };
   index.candidates(hash1, hash2, views.tip, visit);
   repeats = 0;
   index.repeats([hash1, hash2], views.tip, visit);
-  return { places, hasMore: repeats >= ID_REPEATS_MAX };
+  return { places: locations, hasMore: repeats >= INDEXED_REPEATS_PER_ID_MAX };
 }
 
 /** Returns the two hashes under which the dedup index stores an event id of this topic. */
@@ -67,30 +68,34 @@ export function dedupHashesOf(
   id: Buffer,
 ): readonly [number, number] {
   return [
-    dedupHash1(topic.id, primaryIdHash(id, 0, id.length)),
-    dedupHash2(topic.id, secondaryIdHash(id, 0, id.length)),
+    primaryDedupHash(topic.id, primaryIdHash(id, 0, id.length)),
+    secondaryDedupHash(topic.id, secondaryIdHash(id, 0, id.length)),
   ];
 }
 
 /** Returns the location of the newest of these events that has not been removed. */
-export function newestEventOf(
+export function newestEventLocation(
   view: ReadView,
-  places: readonly EventLocation[],
+  locations: readonly EventLocation[],
 ): EventLocation | undefined {
   let newest: EventLocation | undefined;
   let newestAt = -1;
-  for (const place of places) {
-    const block = findBlock(view, place.partition, place.offset);
-    if (block === undefined || block.isGone(place.offset - block.firstOffset)) continue;
+  for (const location of locations) {
+    const block = findBlock(view, location.partition, location.offset);
+    if (block === undefined || block.isGone(location.offset - block.firstOffset)) continue;
     if (block.createdAt < newestAt) continue;
-    newest = place;
+    newest = location;
     newestAt = block.createdAt;
   }
   return newest;
 }
 
 /** Returns the end offset of the partition's blocks that were created before `before` (Unix ms). */
-export function endOffsetBefore(view: ReadView, partition: Partition, before: number): number {
+export function endOffsetOfBlocksOlderThan(
+  view: ReadView,
+  partition: Partition,
+  before: number,
+): number {
   let low = 0;
   let high = partition.nextOffset;
   // Binary search by creation time, which grows with the offset because the shard's clock does not
@@ -105,10 +110,10 @@ export function endOffsetBefore(view: ReadView, partition: Partition, before: nu
 }
 
 /** Returns the last block that starts at or before `offset`. */
-function blockUpTo(view: ReadView, partition: Partition, offset: number): Block | undefined {
+function blockUpTo(view: ReadView, partition: Partition, offset: number): EventBlock | undefined {
   const end = partition.blocksPrefix + encodeKeyU48(offset + 1);
   for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true, limit: 1 })) {
-    return new Block(row, blockKeyOffset(key));
+    return new EventBlock(row, blockKeyOffset(key));
   }
   return undefined;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { PartitionFixture } from "../../../../test/support/partition-fixture.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
 import {
-  consumedUntil,
+  readConsumedDueTime,
   expireFinishTimes,
   DEDUP_GRACE_MS_MAX,
   dedupGraceMs,
@@ -56,7 +56,7 @@ test("recordFinishTime() counts a private subscription only where there is no gr
   assert.equal(rows(), 0);
   fixture.settle(0, true);
   finish(900, { offset: 0, count: 1 }, true);
-  assert.deepEqual([rows(), consumedUntil(store, partition)], [1, 110]);
+  assert.deepEqual([rows(), readConsumedDueTime(store, partition)], [1, 110]);
 });
 
 test("expireFinishTimes() deletes old rows in batches", () => {

@@ -45,7 +45,7 @@ export function recordFinishTime(
   { due, offset, count }: DueSpan,
 ): void {
   if (partition.topic.settings.dedupTtlMs === 0) return;
-  if (ephemeral) return noteConsumed(tx, partition, due);
+  if (ephemeral) return recordConsumed(tx, partition, due);
   if (tx.now <= due + dedupGraceMs(partition)) return;
   for (let at = offset; at < offset + count;) {
     const key = rowKey(partition, at);
@@ -73,7 +73,7 @@ export function lastFinishTime(
 }
 
 /** Returns the due time up to which private subscriptions have consumed the partition, or 0. */
-export function consumedUntil(view: ReadView, { topic, number }: Partition): number {
+export function readConsumedDueTime(view: ReadView, { topic, number }: Partition): number {
   const value = view.get(consumedUntilKey(topic.id, number));
   return value === undefined ? 0 : (timesOf(value)[0] as number);
 }
@@ -104,9 +104,9 @@ export function expireFinishTimes(
   return { next, hasKept: expired.length < rows.length };
 }
 
-function noteConsumed(tx: Transaction, partition: Partition, due: number): void {
+function recordConsumed(tx: Transaction, partition: Partition, due: number): void {
   for (const { ephemeral } of partition.positions) if (!ephemeral) return;
-  if (due <= consumedUntil(tx, partition)) return;
+  if (due <= readConsumedDueTime(tx, partition)) return;
   // Store the due time plus dedupGraceMs(), so that the row is rewritten only once in that period.
   const value = Buffer.alloc(TIME_BYTES);
   value.writeUIntLE(due + dedupGraceMs(partition), 0, TIME_BYTES);

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import type { Inbox } from "../../../../test/support/engine-fixture.ts";
 import { ageDedupIndex, eventsModelOf } from "../../../../test/support/old-ids.ts";
-import { REPLACED_ENTRIES_MAX } from "./dedup.ts";
+import { REPLACED_ENTRIES_PER_ID_MAX } from "./dedup.ts";
 
 const hour = 3_600_000;
 const grace = hour / 100;
@@ -181,7 +181,7 @@ test("an id that is replaced again and again has few entries, and stays known", 
   for (const between of [async () => {}, () => db.kill()]) {
     await between();
     const { entries } = eventsModelOf(db).dedup.index;
-    assert.ok(entries <= REPLACED_ENTRIES_MAX + 1, `${entries} entries`);
+    assert.ok(entries <= REPLACED_ENTRIES_PER_ID_MAX + 1, `${entries} entries`);
   }
   await db.advance(2 * hour);
   assert.equal((await db.publish("a")).duplicate, true);

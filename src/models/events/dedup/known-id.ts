@@ -9,7 +9,7 @@ import type { GroupEventState } from "../topics/group-partition-state.ts";
 import { findFiredSpan } from "../topics/fired-search.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
-import { consumedUntil, dedupGraceMs, lastFinishTime } from "./finish-times.ts";
+import { readConsumedDueTime, dedupGraceMs, lastFinishTime } from "./finish-times.ts";
 
 export interface LocatedEvent {
   readonly partition: Partition;
@@ -18,26 +18,29 @@ export interface LocatedEvent {
 }
 
 /** The creation time and location of a stored event. */
-export type EventOrigin = readonly [createdAt: number, partition: number, offset: number];
+export type EventCreationOrder = readonly [createdAt: number, partition: number, offset: number];
 
 /**
  * Returns whether `event` was stored before `other`. `replace` and `allowDuplicate` can leave
  * several remembered events with one id. A duplicate gets the receipt of the oldest, because the
  * order in the index changes with restarts and moves.
  */
-export function isOlderOrigin(event: EventOrigin, other: EventOrigin | undefined): boolean {
+export function wasEventStoredBefore(
+  event: EventCreationOrder,
+  other: EventCreationOrder | undefined,
+): boolean {
   if (other === undefined) return true;
   return (event[0] - other[0] || event[1] - other[1] || event[2] - other[2]) < 0;
 }
 
 /** An event's progress across all groups. A `dead` event is finished, but may be redriven. */
-export type EventProgress = "unfinished" | "dead" | "finished";
+export type EventCompletionState = "unfinished" | "dead" | "finished";
 
 /**
  * Returns whether the event's id still causes duplicates. `now` must be wall-clock time, because
  * shard time may be far ahead and would expire the id early.
  */
-export function isIdRemembered(view: ReadView, event: LocatedEvent, now: number): boolean {
+export function isIdInDedupWindow(view: ReadView, event: LocatedEvent, now: number): boolean {
   const { partition, offset, stored } = event;
   const { dedupTtlMs } = partition.topic.settings;
   if (dedupTtlMs === 0) return false;
@@ -46,24 +49,24 @@ export function isIdRemembered(view: ReadView, event: LocatedEvent, now: number)
   if (stored.due + dedupGraceMs(partition) + dedupTtlMs > now) return true;
   const finishedAt = lastFinishTime(view, partition, { offset, end: offset + 1 });
   if (finishedAt > 0 && finishedAt + dedupTtlMs > now) return true;
-  return eventProgressOf(view, event) === "unfinished";
+  return eventCompletionStateOf(view, event) === "unfinished";
 }
 
 /**
  * Returns the event's progress. It is unfinished until every group has acknowledged it or made it a
  * dead letter.
  */
-export function eventProgressOf(
+export function eventCompletionStateOf(
   view: ReadView,
   { partition, offset, stored }: LocatedEvent,
-): EventProgress {
+): EventCompletionState {
   const { due, isRemoved } = stored;
   const isPending = !isRemoved && findDueSpan(view, partition, { due, offset }) !== undefined;
   if (isPending) return "unfinished";
   const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
   if (groups.length === 0) {
     // An unconsumed event is unfinished, because the first group to be created will receive it.
-    return isRemoved || due <= consumedUntil(view, partition) ? "finished" : "unfinished";
+    return isRemoved || due <= readConsumedDueTime(view, partition) ? "finished" : "unfinished";
   }
   const span = isRemoved ? undefined : findFiredSpan(view, partition, { due, offset });
   const states = groups.map((group) => group.whereIs(view, { span, offset }));

@@ -9,10 +9,14 @@
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU16, encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { Block } from "../topics/block.ts";
+import { EventBlock } from "../topics/block.ts";
 import { decodeDueSpan } from "../topics/due-index.ts";
-import { firstSequenceSince } from "../topics/fired-search.ts";
-import { firedRowSpans, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
+import { firstSequenceFiredSince } from "../topics/fired-search.ts";
+import {
+  decodeFiredRowSpans,
+  firstFiredSequence,
+  firedRowKeyForSequence,
+} from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -24,8 +28,8 @@ import {
   prefixEnd,
   readTrailingKeyOffset,
 } from "../topics/rows.ts";
-import { endOffsetBefore } from "./find-event.ts";
-import { consumedUntil, dedupGraceMs, FINISH_TIMES_PER_ROW } from "./finish-times.ts";
+import { endOffsetOfBlocksOlderThan } from "./find-event.ts";
+import { readConsumedDueTime, dedupGraceMs, FINISH_TIMES_PER_ROW } from "./finish-times.ts";
 
 /**
  * The limits on the rows and bytes that are read before the search lets the event loop run (about 1
@@ -59,7 +63,7 @@ export function* idsToRetain(
   partition: Partition,
   { before, now }: { readonly before: number; readonly now: number },
 ): Generator<IdToRetain | undefined, void> {
-  const end = endOffsetBefore(view, partition, before);
+  const end = endOffsetOfBlocksOlderThan(view, partition, before);
   if (end === 0) return;
   let offsets = new OffsetSet();
   for (const found of neededOffsets(view, partition, { end, now })) {
@@ -108,11 +112,15 @@ function* neededOffsets(
   // An event that was due at this time or later is remembered even if it was finished immediately.
   const dueSince = now - partition.topic.settings.dedupTtlMs - dedupGraceMs(partition) + 1;
   const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
-  const recent = firstSequenceSince(view, partition, { ...log, time: dueSince });
-  const from = Math.min(recent, firstUnsettled(view, partition, log));
-  for (const row of inSteps(view, firedRowKeyAt(view, partition, from), partition.firedEnd)) {
+  const recent = firstSequenceFiredSince(view, partition, { ...log, time: dueSince });
+  const from = Math.min(recent, firstUnfinished(view, partition, log));
+  for (const row of inSteps(
+    view,
+    firedRowKeyForSequence(view, partition, from),
+    partition.firedEnd,
+  )) {
     if (row === undefined) yield undefined;
-    else yield* firedRowSpans(row);
+    else yield* decodeFiredRowSpans(row);
   }
   // Retention may have removed recently due events from the fired log, so scan the blocks. In that
   // case few old blocks remain.
@@ -120,14 +128,17 @@ function* neededOffsets(
 }
 
 /** Returns the sequence number before which all events of the fired log are settled. */
-function firstUnsettled(
+function firstUnfinished(
   view: ReadView,
   partition: Partition,
   log: { readonly low: number; readonly high: number },
 ): number {
   const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
   if (groups.length > 0) return Math.min(...groups.map((group) => group.settledSequence));
-  return firstSequenceSince(view, partition, { ...log, time: consumedUntil(view, partition) + 1 });
+  return firstSequenceFiredSince(view, partition, {
+    ...log,
+    time: readConsumedDueTime(view, partition) + 1,
+  });
 }
 
 function* dueInBlocks(
@@ -141,7 +152,7 @@ function* dueInBlocks(
       yield undefined;
       continue;
     }
-    const block = new Block(row[1], blockKeyOffset(row[0]));
+    const block = new EventBlock(row[1], blockKeyOffset(row[0]));
     for (let k = 0; k < block.count; k++) {
       if (!block.isRemoved(k) || block.due(k) < dueSince) continue;
       yield { offset: block.firstOffset + k, count: 1 };
@@ -155,7 +166,7 @@ function* idsAt(
   partition: Partition,
   offsets: OffsetSet,
 ): Generator<IdToRetain | undefined> {
-  let block: Block | undefined;
+  let block: EventBlock | undefined;
   let examined = 0;
   for (let offset = offsets.next(0); offset >= 0; offset = offsets.next(offset + 1)) {
     if (++examined % EVENTS_PER_STEP === 0) yield undefined;

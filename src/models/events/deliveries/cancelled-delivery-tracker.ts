@@ -56,7 +56,7 @@ export class CancelledDeliveryTracker {
 
   /**
    * Adds the group's tracked deliveries to its limiter again, after
-   * GroupLimiter.resetRunningCounts().
+   * GroupDeliveryLimiter.resetRunningCounts().
    */
   countAgain(group: Group): void {
     for (const delivery of this.#all.keys()) if (delivery.group === group) count(delivery);

@@ -7,7 +7,7 @@
  *                                events in progress                   buffered events
  *   closed                       stay with their handlers             are requeued
  *   disconnected                 fail (a retry or a dead letter)      are requeued
- *   disconnected, may reconnect  fail after RECONNECT_TIMEOUT_MS if it does not  are requeued
+ *   disconnected, may reconnect  fail after CONSUMER_RECONNECT_TIMEOUT_MS if it does not  are requeued
  *   the database closes          are requeued                         are requeued
  */
 import { CronosError } from "../../../base/errors.ts";
@@ -20,13 +20,13 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { GroupMember } from "../groups/group.ts";
-import type { Delivery, Group, MovedMemberState, Subscriber } from "../groups/group.ts";
+import type { Delivery, Group, MemberStateForTopicMove, Subscriber } from "../groups/group.ts";
 import { checkSeekOffset } from "../groups/groups.ts";
 import type { GroupRegistry, SeekTarget } from "../groups/groups.ts";
 import { randomName } from "../groups/random-name.ts";
 import type { DeliveryResponseHandler } from "./delivery-responses.ts";
-import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
-import { reclaimDeliveries } from "./returning-member.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
+import { reclaimDeliveriesOnReconnect } from "./returning-member.ts";
 import type { DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicMovedError } from "../topics/topic.ts";
@@ -61,7 +61,7 @@ export interface SubscribeRequest {
    */
   readonly heldIds: readonly string[] | undefined;
   /** The member's previous state, if it resubscribes because its topic moved to this shard. */
-  readonly moved?: MovedMemberState | undefined;
+  readonly moved?: MemberStateForTopicMove | undefined;
   /** The ephemeral group to use in a divided topic, where it must be the same on all shards. */
   readonly privateGroup?: Pick<Group, "name" | "id"> | undefined;
   /** `GroupMemberOptions` describes `takesByPriority` and `isBrief`. */
@@ -70,7 +70,7 @@ export interface SubscribeRequest {
 }
 
 /** How a subscription ended. */
-export type SubscriptionEnding =
+export type SubscriptionEndReason =
   | { readonly kind: "closed" }
   /**
    * The consumer has disconnected, and its events in progress fail with `error`. If `brokeOn` names
@@ -112,7 +112,7 @@ export class ConsumerManager {
   };
   readonly #options: ConsumerManagerOptions;
   readonly #dispatcher: DeliveryDispatcher;
-  readonly #settler: DeliveryOutcomeWriter;
+  readonly #outcomeWriter: DeliveryOutcomeWriter;
   /** Ephemeral groups whose subscription ended, and that are to be removed. */
   readonly #endedGroups = new Set<Group>();
   /** The maximum credits of a subscription. A change affects only new subscriptions. */
@@ -122,7 +122,7 @@ export class ConsumerManager {
     this.#options = options;
     this.creditsMax = options.creditsMax;
     this.#dispatcher = options.dispatcher;
-    this.#settler = options.settler;
+    this.#outcomeWriter = options.settler;
   }
 
   /** Opens a subscription; resolves when its group and positions are durable. */
@@ -162,10 +162,10 @@ export class ConsumerManager {
   }
 
   /** Ends a subscription. */
-  async leave(member: GroupMember, ending: SubscriptionEnding): Promise<void> {
+  async leave(member: GroupMember, ending: SubscriptionEndReason): Promise<void> {
     const { group } = member;
     if (group.members.get(member.id) !== member) return;
-    this.#settler.flush();
+    this.#outcomeWriter.flush();
     this.#remove(member, ending);
     await this.#removeIfUnused(group);
   }
@@ -200,7 +200,7 @@ export class ConsumerManager {
    * Moves a group's position in one partition, or in all partitions if `partition` is undefined.
    */
   async seek(group: Group, partition: number | undefined, target: SeekTarget): Promise<void> {
-    this.#settler.flush();
+    this.#outcomeWriter.flush();
     await this.#options.shard.execute((tx) => {
       this.#checkExists(group);
       const { topic } = group;
@@ -316,8 +316,8 @@ export class ConsumerManager {
     if (isAll && (isNew || request.replay)) checkSeekOffset(request.from, partitions);
     for (const partition of partitions) {
       const known = group.partitions.get(partition.number);
-      const place = { partition, target: request.from };
-      if (known === undefined) groups.ensurePosition(tx, group, place);
+      const seekRequest = { partition, target: request.from };
+      if (known === undefined) groups.ensurePosition(tx, group, seekRequest);
       else if (request.replay) this.#seek(tx, { group, at: known, target: request.from });
     }
     return group;
@@ -379,7 +379,7 @@ export class ConsumerManager {
     member.join();
     member.hasAnswered = request.moved?.hasAnswered ?? false;
     if (heldIds !== undefined) {
-      reclaimDeliveries(member, heldIds, {
+      reclaimDeliveriesOnReconnect(member, heldIds, {
         dispatcher,
         recall: (id) => this.#options.responses.recover(id),
       });
@@ -393,7 +393,7 @@ export class ConsumerManager {
     return member;
   }
 
-  #remove(member: GroupMember, ending: SubscriptionEnding): void {
+  #remove(member: GroupMember, ending: SubscriptionEndReason): void {
     const { group } = member;
     member.leave();
     group.lastRebalanceAt = this.#options.clock.now();
@@ -406,13 +406,13 @@ export class ConsumerManager {
     for (const delivery of member.deliveries) {
       if (delivery.isSettling) continue;
       if (member.isReturning) {
-        this.#dispatcher.extend(delivery, RECONNECT_TIMEOUT_MS);
+        this.#dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
         continue;
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;
       const outcome = isAtFault ? ({ ok: false, error } as const) : notAtFault;
       // If the outcome cannot be stored, the delivery times out again.
-      this.#settler.settle(delivery, outcome).catch(() => undefined);
+      this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
     }
   }
 

@@ -87,7 +87,7 @@ export class CrashMarkerFile {
   /** The crash marker of an event whose acknowledgement is not written to the file yet. */
   #unwrittenAck: TrackedCrashMarker | undefined;
   /** The crash markers of closed deliveries, whose space can be reused when `#durable` resolves. */
-  #settled: TrackedCrashMarker[] = [];
+  #closedMarkers: TrackedCrashMarker[] = [];
   #durable: Promise<void> | undefined;
 
   constructor(options: {
@@ -110,27 +110,27 @@ export class CrashMarkerFile {
      * A crash marker may also record that the handler's previous event was acknowledged. Map the
      * serial number of that event's marker to the log record that the acknowledgement depends on.
      */
-    const told = new Map(marks.map((mark) => [mark?.before, mark?.beforeNeeds]));
+    const needsOfPrevious = new Map(marks.map((mark) => [mark?.before, mark?.beforeNeeds]));
     const left: { failed: CrashMarker[]; acknowledged: CrashMarker[] } = {
       failed: [],
       acknowledged: [],
     };
     const used: number[] = [];
     for (const mark of marks) {
-      const place = this.#slotCount++;
+      const slot = this.#slotCount++;
       if (mark === undefined) {
-        this.#free.push(place);
+        this.#free.push(slot);
         continue;
       }
-      used.push(place);
+      used.push(slot);
       this.#serial = Math.max(this.#serial, mark.serial);
       if (mark.fate === crashMarkerState.postponed) continue;
       const needs =
-        mark.fate === crashMarkerState.acknowledged ? mark.needs : told.get(mark.serial);
+        mark.fate === crashMarkerState.acknowledged ? mark.needs : needsOfPrevious.get(mark.serial);
       if (needs === undefined) left.failed.push(mark);
       else if (needs <= this.#shard.lastIndex) left.acknowledged.push(mark);
     }
-    return { ...left, forget: () => used.forEach((place) => this.#remove(place)) };
+    return { ...left, forget: () => used.forEach((slot) => this.#remove(slot)) };
   }
 
   /**
@@ -169,7 +169,7 @@ export class CrashMarkerFile {
     delivery.mark = undefined;
     const durable = this.#shard.tipDurable();
     if (durable !== this.#durable) this.#await(durable);
-    this.#settled.push(mark);
+    this.#closedMarkers.push(mark);
   }
 
   /** Erases all crash markers, because a clean shutdown must not fail the events in progress. */
@@ -200,7 +200,7 @@ export class CrashMarkerFile {
       }
     };
     this.#durable = durable;
-    this.#settled = settled;
+    this.#closedMarkers = settled;
     durable.then(
       () => free(false),
       () => free(true),
@@ -214,9 +214,9 @@ export class CrashMarkerFile {
     const { spans, retries, events, group, attempt } = delivery;
     const [event] = events;
     const at = spans[0]?.at ?? retries[0]?.at;
-    const place = this.#free.pop() ?? this.#slotCount;
-    if (event === undefined || at === undefined || place >= MARKS_MAX) return undefined;
-    if (place === this.#slotCount) this.#slotCount++;
+    const slot = this.#free.pop() ?? this.#slotCount;
+    if (event === undefined || at === undefined || slot >= MARKS_MAX) return undefined;
+    if (slot === this.#slotCount) this.#slotCount++;
     return {
       topicId: at.topicId,
       groupId: at.groupId,
@@ -230,7 +230,7 @@ export class CrashMarkerFile {
       needs: 0,
       before: before?.serial ?? 0,
       beforeNeeds: before === undefined ? 0 : this.#needs(before),
-      place,
+      place: slot,
       written: this.#shard.written,
       isTold: false,
     };
@@ -244,18 +244,18 @@ export class CrashMarkerFile {
     return written === this.#shard.written ? 0 : this.#shard.lastIndex;
   }
 
-  #remove(place: number): void {
-    this.#free.push(place);
-    this.#writeBytes(noMark, place);
+  #remove(slot: number): void {
+    this.#free.push(slot);
+    this.#writeBytes(noMark, slot);
   }
 
   #write(mark: TrackedCrashMarker): void {
     this.#writeBytes(encodeCrashMarker(mark), mark.place);
   }
 
-  #writeBytes(bytes: Buffer, place: number): void {
+  #writeBytes(bytes: Buffer, slot: number): void {
     try {
-      this.#file?.write(bytes, HEAD_BYTES + place * BYTES_PER_CRASH_MARKER);
+      this.#file?.write(bytes, HEAD_BYTES + slot * BYTES_PER_CRASH_MARKER);
     } catch {
       // Ignore a full or broken disk. Without the marker, a crash only repeats the same attempt.
     }
@@ -275,9 +275,9 @@ export class CrashMarkerFile {
         file.write(Buffer.concat([head, Buffer.alloc(length)]), 0);
         return [];
       }
-      const places = Math.ceil((length - HEAD_BYTES) / BYTES_PER_CRASH_MARKER);
-      return Array.from({ length: places }, (_, place) => {
-        return decodeCrashMarker(bytes.subarray(HEAD_BYTES + place * BYTES_PER_CRASH_MARKER));
+      const slotCount = Math.ceil((length - HEAD_BYTES) / BYTES_PER_CRASH_MARKER);
+      return Array.from({ length: slotCount }, (_, slot) => {
+        return decodeCrashMarker(bytes.subarray(HEAD_BYTES + slot * BYTES_PER_CRASH_MARKER));
       });
     } catch {
       // Stop using the file, so that new markers are not mixed with old markers that could not be

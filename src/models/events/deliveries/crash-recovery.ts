@@ -14,7 +14,7 @@ import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
 import type { LeftoverCrashMarkers } from "./crash-marker-file.ts";
-import { groupOfDelivery, takeQueuedEvent } from "./delivery-lookup.ts";
+import { groupOfDelivery, dequeueWaitingEvent } from "./delivery-lookup.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import type { DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { CrashMarker } from "../groups/crash-marker.ts";
@@ -35,17 +35,17 @@ export interface CrashRecoveryDependencies {
  * Call this before any event is delivered.
  */
 export function recoverDeliveriesAfterCrash(
-  parts: CrashRecoveryDependencies,
+  dependencies: CrashRecoveryDependencies,
   left: LeftoverCrashMarkers,
   view: ReadView,
 ): void {
-  const { settler } = parts;
+  const { settler } = dependencies;
   const stored: Promise<unknown>[] = [];
   for (const mark of left.acknowledged) {
-    const delivery = takeMarked(parts, mark, view);
+    const delivery = dequeueMarkedEvent(dependencies, mark, view);
     if (delivery !== undefined) stored.push(settler.settle(delivery, { ok: true }));
   }
-  const failed = left.failed.map((mark) => takeMarked(parts, mark, view));
+  const failed = left.failed.map((mark) => dequeueMarkedEvent(dependencies, mark, view));
   const deliveries = failed.filter((delivery) => delivery !== undefined);
   for (const [index, delivery] of deliveries.entries()) {
     // It is unknown which event crashed the process. Stagger the retries, so that the innocent
@@ -61,16 +61,16 @@ export function recoverDeliveriesAfterCrash(
  * Takes the event of a crash-recovery record out of the queue. Returns undefined if the record is
  * stale.
  */
-function takeMarked(
-  parts: CrashRecoveryDependencies,
+function dequeueMarkedEvent(
+  dependencies: CrashRecoveryDependencies,
   mark: CrashMarker,
   view: ReadView,
 ): Delivery | undefined {
-  const group = groupOfDelivery(parts, mark);
+  const group = groupOfDelivery(dependencies, mark);
   const at = group?.partitions.get(mark.partition);
   if (group === undefined || at === undefined || !isMarkCurrent(view, at, mark)) return undefined;
-  const taken = takeQueuedEvent({ tip: view, durable: view }, at, mark);
-  return taken && parts.dispatcher.createUnassigned(group, taken);
+  const taken = dequeueWaitingEvent({ tip: view, durable: view }, at, mark);
+  return taken && dependencies.dispatcher.createUnassigned(group, taken);
 }
 
 /**

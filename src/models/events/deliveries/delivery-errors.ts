@@ -20,7 +20,7 @@ export function unknownDeliveryError(details: { readonly isSettled?: true } = {}
   return new CronosError("NOT_FOUND", text, { details });
 }
 
-export function redeliveredError(): CronosError {
+export function alreadyRedeliveredError(): CronosError {
   const text = "Delivery has expired: its lease ran out, and another consumer now has its event";
   return new CronosError("NOT_FOUND", text);
 }

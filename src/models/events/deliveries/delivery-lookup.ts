@@ -12,7 +12,7 @@ import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
-import { readRetry } from "../groups/retry-queue.ts";
+import { readRetryRow } from "../groups/retry-queue.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
 const noBytes = new Uint8Array(0);
@@ -33,13 +33,13 @@ export interface DeliveryLookupDependencies {
  */
 export function groupOfDelivery(
   { catalog, groups }: Pick<DeliveryLookupDependencies, "catalog" | "groups">,
-  place: Pick<DeliveryIdFields, "topicId" | "groupId" | "moves">,
+  idFields: Pick<DeliveryIdFields, "topicId" | "groupId" | "moves">,
 ): Group | undefined {
-  const topic = catalog.byId(place.topicId);
+  const topic = catalog.byId(idFields.topicId);
   if (topic === undefined) return undefined;
   for (const group of groups.of(topic).values()) {
-    if (group.id === place.groupId) {
-      return (group.moves & 0xffff) === place.moves ? group : undefined;
+    if (group.id === idFields.groupId) {
+      return (group.moves & 0xffff) === idFields.moves ? group : undefined;
     }
   }
   return undefined;
@@ -49,23 +49,23 @@ export function groupOfDelivery(
  * Returns a delivery through which the event can be acknowledged or rejected: a new delivery
  * without a member if the event is queued, or else the single-event delivery that currently has it.
  */
-export function recoverDelivery(
-  parts: DeliveryLookupDependencies,
+export function findOrRecreateDelivery(
+  dependencies: DeliveryLookupDependencies,
   group: Group,
-  place: DeliveryIdFields,
+  idFields: DeliveryIdFields,
 ): Delivery | undefined {
-  const at = group.partitions.get(place.partition);
+  const at = group.partitions.get(idFields.partition);
   if (at === undefined) return undefined;
-  const taken = takeQueuedEvent(parts.views, at, place);
-  if (taken !== undefined) return parts.unclaimed(group, taken);
-  const holder = findOpenDelivery(parts.open, group, place);
+  const taken = dequeueWaitingEvent(dependencies.views, at, idFields);
+  if (taken !== undefined) return dependencies.unclaimed(group, taken);
+  const holder = findOpenDelivery(dependencies.open, group, idFields);
   return holder?.events.length === 1 ? holder : undefined;
 }
 
 /**
  * Takes the event out of the partition's queue, retries or parked events, if it is waiting there.
  */
-export function takeQueuedEvent(
+export function dequeueWaitingEvent(
   { tip, durable }: DeliveryLookupDependencies["views"],
   at: GroupPartition,
   { sequence, offset }: Pick<DeliveryIdFields, "sequence" | "offset">,
@@ -81,20 +81,20 @@ export function takeQueuedEvent(
   }
   const retry = at.pickRow(tip, offset);
   if (retry === undefined) return undefined;
-  const { event: bytes, createdAt, failures } = must(readRetry(tip, retry), "Retry has a row");
+  const { event: bytes, createdAt, failures } = must(readRetryRow(tip, retry), "Retry has a row");
   const events = [{ bytes, partition, offset, createdAt }];
   return { attempt: failures + 1, events, spans: [], retries: [{ at, retry }] };
 }
 
 /** Reads the stored bytes of a delivered event. Returns an empty array if the event was removed. */
-export function readSentEvent(
+export function readDeliveredEventBytes(
   view: ReadView,
   { group, retries }: Pick<Delivery, "group" | "retries">,
   { partition, offset }: Pick<LocatedEventBytes, "partition" | "offset">,
 ): Uint8Array {
   const retried = retries.find(({ retry }) => retry.offset === offset);
   if (retried !== undefined) {
-    return readRetry(view, retried.retry)?.event ?? noBytes;
+    return readRetryRow(view, retried.retry)?.event ?? noBytes;
   }
   const block = group.partitions.get(partition)?.block(view, offset);
   const position = offset - (block?.firstOffset ?? 0);
@@ -105,7 +105,7 @@ export function readSentEvent(
 export function findOpenDelivery(
   open: Iterable<Delivery>,
   group: Group,
-  place: Pick<DeliveryIdFields, "partition" | "offset">,
+  idFields: Pick<DeliveryIdFields, "partition" | "offset">,
 ): Delivery | undefined {
   // Search a delivery's `events`, not its `spans`, which may also cover cancelled events of another
   // partition.
@@ -113,7 +113,7 @@ export function findOpenDelivery(
     partition,
     offset,
   }: Pick<LocatedEventBytes, "partition" | "offset">): boolean => {
-    return offset === place.offset && partition === place.partition;
+    return offset === idFields.offset && partition === idFields.partition;
   };
   for (const delivery of open) {
     if (delivery.group === group && delivery.events.some(isIt)) return delivery;

@@ -18,14 +18,14 @@ import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { encodePosition } from "../topics/position.ts";
-import { readRetry } from "../groups/retry-queue.ts";
-import { encodeFailedEvent, STACK_BYTES_MAX } from "../groups/retry.ts";
+import { readRetryRow } from "../groups/retry-queue.ts";
+import { encodeFailedEvent, STACK_TRACE_BYTES_MAX } from "../groups/retry.ts";
 import { rateWindowsPrefix } from "../topics/rows.ts";
 import type { GroupEventRange } from "../groups/event-range-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
 import { recordFinishTime } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
-import type { AttemptNote } from "../topics/note.ts";
+import type { AttemptHistoryEntry } from "../topics/note.ts";
 
 /** An operation accepts no more outcomes once their failed events and results reach this size. */
 const OPERATION_BYTES = 4 * 1024 * 1024;
@@ -137,7 +137,7 @@ export class DeliveryOutcomeWriter {
    */
   settle(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
     if (!delivery.isOpen || delivery.isSettling) return Promise.reject(notOpenError());
-    const invalid = findOutcomeError(delivery, outcome);
+    const invalid = findInvalidOutcomeError(delivery, outcome);
     // A delivery with no member and no start was taken out of the queue for a late response.
     const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
     if (invalid !== undefined) {
@@ -164,7 +164,7 @@ export class DeliveryOutcomeWriter {
    */
   settleIn(tx: Transaction, delivery: Delivery, outcome: DeliveryOutcome): void {
     if (!delivery.isOpen || delivery.isSettling) throw notOpenError();
-    const invalid = findOutcomeError(delivery, outcome);
+    const invalid = findInvalidOutcomeError(delivery, outcome);
     if (invalid !== undefined) throw invalid;
     delivery.isSettling = delivery.isSettledInTransaction = true;
     delivery.isAcknowledged = outcome.ok;
@@ -270,7 +270,7 @@ export class DeliveryOutcomeWriter {
       touched.add(at);
     }
     for (const { at, retry } of delivery.retries) {
-      const before = readRetry(tx, retry);
+      const before = readRetryRow(tx, retry);
       // Skip a retry whose row is gone: its event was cancelled, perhaps by this same transaction.
       if (before === undefined) continue;
       tx.delete(retry.key);
@@ -279,7 +279,7 @@ export class DeliveryOutcomeWriter {
       if (outcome.ok) {
         const { result } = outcome;
         recordFinishTime(tx, at, { due: before.due, offset, count: 1 });
-        this.#note(tx, { delivery, event: before.event }, { kind: "acknowledged" });
+        this.#recordHistory(tx, { delivery, event: before.event }, { kind: "acknowledged" });
         this.#results.acknowledgedLate(tx, group, { partition: at.partition, offset, result });
       } else this.#fail(tx, { at, delivery, failure: { ...before, offset }, outcome });
     }
@@ -299,10 +299,10 @@ export class DeliveryOutcomeWriter {
   }
 
   /** Adds the attempt's outcome to the event's history, unless the group is ephemeral. */
-  #note(
+  #recordHistory(
     tx: Transaction,
     { delivery, event }: { readonly delivery: Delivery; readonly event: Uint8Array },
-    end: Pick<AttemptNote, "kind" | "error" | "nextAt">,
+    end: Pick<AttemptHistoryEntry, "kind" | "error" | "nextAt">,
   ): void {
     const { ephemeral, topic } = delivery.group;
     if (ephemeral) return;
@@ -349,7 +349,7 @@ export class DeliveryOutcomeWriter {
       const { offset } = failure;
       putDeadLetter(tx, group, { partition: at.partition.number, offset, failed: dead });
       recordFinishTime(tx, at, { due: failure.due, offset, count: 1 });
-      this.#note(tx, attempt, { kind: "dead", error });
+      this.#recordHistory(tx, attempt, { kind: "dead", error });
       this.#results.died(tx, group, { partition: at.partition, offset, failed: dead });
       tx.onApplied(() => {
         group.totals.died++;
@@ -370,7 +370,7 @@ export class DeliveryOutcomeWriter {
     const key = at.retries.keyAt(retryAt, failure.offset);
     tx.put(key, encodeFailedEvent({ ...failure, failures, error, deadAt: 0 }));
     const end = isPostponed ? { kind: "postponed" as const } : { kind: "failed" as const, error };
-    this.#note(tx, attempt, { nextAt: retryAt, ...end });
+    this.#recordHistory(tx, attempt, { nextAt: retryAt, ...end });
     tx.onApplied(() => {
       if (at.retries.added(key)) this.#alarm.set(at, at.retries.nextAt);
     });
@@ -398,7 +398,7 @@ function batchEnd(pending: readonly Pending[], from: number): number {
       bytes += 12 * (outcome.result?.length ?? 0);
       continue;
     }
-    const stackBytes = outcome.stack === undefined ? 0 : STACK_BYTES_MAX;
+    const stackBytes = outcome.stack === undefined ? 0 : STACK_TRACE_BYTES_MAX;
     for (const event of delivery.events) bytes += (event.size ?? event.bytes.length) + stackBytes;
   }
   return end;
@@ -410,7 +410,7 @@ function freesSpace({ outcome }: Settlement): boolean {
 }
 
 /** Returns an error if the outcome is invalid for this delivery, and undefined otherwise. */
-export function findOutcomeError(
+export function findInvalidOutcomeError(
   delivery: Delivery,
   outcome: DeliveryOutcome,
 ): CronosError | undefined {

@@ -10,16 +10,16 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventResultStore } from "../results/event-results.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { DELIVERY_ID_ATTEMPT_MAX, topicIdOfDeliveryId } from "../groups/delivery-id.ts";
-import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
+import { deleteDeadLetterOnLateAck } from "../groups/dead-letters.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
 import {
   unknownDeliveryError,
   expiredDeliveryIdError,
-  redeliveredError,
+  alreadyRedeliveredError,
 } from "./delivery-errors.ts";
-import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
+import { groupOfDelivery, findOpenDelivery, findOrRecreateDelivery } from "./delivery-lookup.ts";
 import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
 import type { DeliveryOutcome, DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -37,7 +37,7 @@ export interface DeliveryResponseDependencies {
 export class DeliveryResponseHandler {
   readonly #parts: DeliveryResponseDependencies;
   readonly #dispatcher: DeliveryDispatcher;
-  readonly #settler: DeliveryOutcomeWriter;
+  readonly #outcomeWriter: DeliveryOutcomeWriter;
   /** The last error that settleIn() threw, which strictly() rethrows. */
   #refusal: CronosError | undefined;
   /** Whether the callback of a transaction is running. */
@@ -46,7 +46,7 @@ export class DeliveryResponseHandler {
   constructor(parts: DeliveryResponseDependencies) {
     this.#parts = parts;
     this.#dispatcher = parts.dispatcher;
-    this.#settler = parts.settler;
+    this.#outcomeWriter = parts.settler;
   }
 
   /**
@@ -71,14 +71,14 @@ export class DeliveryResponseHandler {
    * work. The whole operation must then be undone.
    */
   settleIn(tx: Transaction, id: string, outcome: DeliveryOutcome): void {
-    const delivery = this.#outOrLeased(id);
+    const delivery = this.#findOpenOrLeased(id);
     if (delivery !== undefined) {
       tx.onApplied(() => {
         this.#dispatcher.recordResponse(delivery);
         if (outcome.ok) this.#keepPace(delivery);
       });
     }
-    if (delivery?.isSettling === false) this.#settler.settleIn(tx, delivery, outcome);
+    if (delivery?.isSettling === false) this.#outcomeWriter.settleIn(tx, delivery, outcome);
     else if (!this.#isWatched(id)) throw (this.#refusal = expiredDeliveryIdError(id));
   }
 
@@ -101,7 +101,7 @@ export class DeliveryResponseHandler {
    * returns that duration. Throws NOT_FOUND if the delivery is no longer in progress.
    */
   extend(delivery: Delivery | string, ms?: number): number {
-    const known = typeof delivery === "string" ? this.#outOrLeased(delivery) : delivery;
+    const known = typeof delivery === "string" ? this.#findOpenOrLeased(delivery) : delivery;
     if (known === undefined || !known.isOpen || known.isSettling) {
       this.#dispatcher.cancelledWork.extend(delivery, ms);
       throw unknownDeliveryError();
@@ -116,12 +116,12 @@ export class DeliveryResponseHandler {
 
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
   reportProgress(tx: Transaction, id: string, progress: string): void {
-    const delivery = this.#outOrLeased(id);
+    const delivery = this.#findOpenOrLeased(id);
     if (delivery === undefined || !delivery.isOpen || delivery.isSettledInTransaction)
       throw unknownDeliveryError();
     for (const { partition, offset } of delivery.events) {
-      const place = { partition: delivery.group.topic.partition(partition), offset };
-      this.#parts.results.progressed(tx, place, progress);
+      const location = { partition: delivery.group.topic.partition(partition), offset };
+      this.#parts.results.progressed(tx, location, progress);
     }
   }
 
@@ -130,7 +130,7 @@ export class DeliveryResponseHandler {
    * shard.
    */
   giveTime(id: string, ms: number): void {
-    const delivery = this.#outOrLeased(id);
+    const delivery = this.#findOpenOrLeased(id);
     if (delivery?.startedAt !== undefined) this.#dispatcher.extend(delivery, ms);
   }
 
@@ -152,7 +152,7 @@ export class DeliveryResponseHandler {
    * Returns the open or leased delivery with this id. After a restart, a consumer may refer to a
    * leased delivery before it has subscribed again.
    */
-  #outOrLeased(id: string): Delivery | undefined {
+  #findOpenOrLeased(id: string): Delivery | undefined {
     const { open } = this.#dispatcher;
     const known = open.find(id);
     if (known !== undefined) return known;
@@ -172,7 +172,7 @@ export class DeliveryResponseHandler {
   #answered(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
     this.#dispatcher.recordResponse(delivery);
     if (outcome.ok) this.#keepPace(delivery);
-    return this.#settler.settle(delivery, outcome);
+    return this.#outcomeWriter.settle(delivery, outcome);
   }
 
   /**
@@ -180,8 +180,8 @@ export class DeliveryResponseHandler {
    * sent.
    */
   #isWatched(id: string): boolean {
-    const place = this.#dispatcher.open.decodeId(id);
-    const members = place && groupOfDelivery(this.#parts, place)?.members.values();
+    const location = this.#dispatcher.open.decodeId(id);
+    const members = location && groupOfDelivery(this.#parts, location)?.members.values();
     return Array.from(members ?? []).some(({ isWatching }) => isWatching);
   }
 
@@ -203,10 +203,10 @@ export class DeliveryResponseHandler {
     // Refuse the response if the event has been redelivered in a batch, which can only be
     // acknowledged or rejected as a whole.
     const batch = delivery === undefined && findOpenDelivery(this.#dispatcher.open, group, place);
-    if (batch && !group.ephemeral) throw redeliveredError();
+    if (batch && !group.ephemeral) throw alreadyRedeliveredError();
     if (!outcome.ok) return this.#refuseLate(delivery, attempt, outcome);
     if (delivery !== undefined) {
-      const offset = await this.#settler.settle(delivery, outcome);
+      const offset = await this.#outcomeWriter.settle(delivery, outcome);
       delivery.member?.subscriber.revoked?.(delivery, "Another consumer acknowledged the event");
       return offset;
     }
@@ -214,7 +214,7 @@ export class DeliveryResponseHandler {
     // succeeded after all.
     const { shard, results } = this.#parts;
     const isDead = await shard.execute((tx) => {
-      if (!acknowledgeDeadLetter(tx, group, place)) return false;
+      if (!deleteDeadLetterOnLateAck(tx, group, place)) return false;
       const at = { partition: group.topic.partition(partition), offset: place.offset };
       results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
       return true;
@@ -233,9 +233,9 @@ export class DeliveryResponseHandler {
   #recall(id: string) {
     const { catalog, groups, shard } = this.#parts;
     const { open } = this.#dispatcher;
-    const place = open.decodeId(id);
-    const group = place && groupOfDelivery({ catalog, groups }, place);
-    if (place === undefined || group === undefined) return undefined;
+    const location = open.decodeId(id);
+    const group = location && groupOfDelivery({ catalog, groups }, location);
+    if (location === undefined || group === undefined) return undefined;
     const parts: DeliveryLookupDependencies = {
       catalog,
       groups,
@@ -243,7 +243,7 @@ export class DeliveryResponseHandler {
       views: { tip: shard.tip, durable: shard.durable },
       unclaimed: this.#dispatcher.createUnassigned.bind(this.#dispatcher),
     };
-    return { group, place, delivery: recoverDelivery(parts, group, place) };
+    return { group, place: location, delivery: findOrRecreateDelivery(parts, group, location) };
   }
 
   /** Applies a late rejection, unless that attempt has already failed by timing out. */
@@ -253,8 +253,8 @@ export class DeliveryResponseHandler {
     outcome: DeliveryOutcome,
   ): Promise<number> {
     if (delivery !== undefined && isAttempt(delivery, attempt)) {
-      if (delivery.member !== undefined) throw redeliveredError();
-      return this.#settler.settle(delivery, outcome);
+      if (delivery.member !== undefined) throw alreadyRedeliveredError();
+      return this.#outcomeWriter.settle(delivery, outcome);
     }
     // Unless the event is leased, the lookup took it out of the queue, so put it back.
     if (delivery !== undefined && delivery.member === undefined) {

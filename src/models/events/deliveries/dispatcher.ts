@@ -22,13 +22,13 @@ import type {
   DequeuedRetry,
   DequeuedEventRange,
 } from "../groups/group.ts";
-import { KeyOrderIndex } from "../groups/key-order.ts";
-import { GroupLimiter } from "../groups/limiter.ts";
-import type { OpenDeliveries } from "./open-deliveries.ts";
-import { wronglyStartedDeliveries } from "./overtaking.ts";
+import { PerKeyEventOrderIndex } from "../groups/key-order.ts";
+import { GroupDeliveryLimiter } from "../groups/limiter.ts";
+import type { OpenDeliveryRegistry } from "./open-deliveries.ts";
+import { deliveriesWronglyMarkedStarted } from "./overtaking.ts";
 import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
-import { readSentEvent } from "./delivery-lookup.ts";
-import { refundStart } from "./start-records.ts";
+import { readDeliveredEventBytes } from "./delivery-lookup.ts";
+import { refundDeliveryRateLimit } from "./start-records.ts";
 
 /** Receives the dispatcher's notifications about deliveries. */
 export interface DispatchListener {
@@ -50,7 +50,7 @@ export interface DispatchListener {
 }
 
 export class DeliveryDispatcher {
-  readonly open: OpenDeliveries;
+  readonly open: OpenDeliveryRegistry;
   readonly cancelledWork: CancelledDeliveryTracker;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -69,7 +69,7 @@ export class DeliveryDispatcher {
     readonly alarm: Alarm;
     readonly timeouts: Alarm;
     readonly listener: DispatchListener;
-    readonly open: OpenDeliveries;
+    readonly open: OpenDeliveryRegistry;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
@@ -80,7 +80,7 @@ export class DeliveryDispatcher {
     this.#pump = new DeliveryPump(options, this);
     this.#hooks = {
       nameOf: (delivery) => this.open.assignId(delivery),
-      read: (delivery, event) => readSentEvent(this.#shard.tip, delivery, event),
+      read: (delivery, event) => readDeliveredEventBytes(this.#shard.tip, delivery, event),
       timedOut: (delivery) => this.#timedOut(delivery),
     };
   }
@@ -166,7 +166,7 @@ export class DeliveryDispatcher {
     }
     if (overtaken.length > 0) member.refill([...overtaken, ...member.buffered]);
     if (!member.takesByPriority || member.lowestPriority >= delivery.priority) return;
-    const wrong = wronglyStartedDeliveries(member, delivery);
+    const wrong = deliveriesWronglyMarkedStarted(member, delivery);
     if (wrong.length > 0) this.#stop(member, wrong);
   }
 
@@ -203,7 +203,7 @@ export class DeliveryDispatcher {
     if (!delivery.isOpen) return;
     delivery.isOpen = false;
     this.open.remove(delivery);
-    if (delivery.heldBackEvents > 0) refundStart(delivery);
+    if (delivery.heldBackEvents > 0) refundDeliveryRateLimit(delivery);
     for (const key of delivery.keys ?? []) delivery.group.limiter?.end(key);
     this.#timeouts.cancel(delivery);
     this.#listener.dropped(delivery);
@@ -300,15 +300,15 @@ export class DeliveryDispatcher {
       delivery.spans = delivery.spans.filter((part) => part.at !== at);
       delivery.retries = delivery.retries.filter((part) => part.at !== at);
       const kept = delivery.events.filter(({ partition }) => partition !== number);
-      const voided = delivery.events.length - kept.length;
-      if (voided > 0 && kept.length > 0) {
+      const droppedCount = delivery.events.length - kept.length;
+      if (droppedCount > 0 && kept.length > 0) {
         for (const key of delivery.keys ?? []) group.limiter?.end(key);
         delivery.events = kept;
         this.count(delivery);
       }
       delivery.events = kept;
-      this.#inFlightEvents -= voided;
-      delivery.member?.hold(-voided);
+      this.#inFlightEvents -= droppedCount;
+      delivery.member?.hold(-droppedCount);
       if (delivery.spans.length + delivery.retries.length === 0) this.revoke(delivery, reason);
     }
   }
@@ -337,7 +337,7 @@ export class DeliveryDispatcher {
    */
   rebuilt(view: ReadView): void {
     for (const delivery of Array.from(this.open)) {
-      if (this.#takeAgain(delivery, view)) {
+      if (this.#dequeueAgain(delivery, view)) {
         if (delivery.isSettledInTransaction) this.#returnToConsumer(delivery);
         continue;
       }
@@ -345,7 +345,7 @@ export class DeliveryDispatcher {
     }
   }
 
-  #takeAgain(delivery: Delivery, view: ReadView): boolean {
+  #dequeueAgain(delivery: Delivery, view: ReadView): boolean {
     const { spans, retries, startedAt, isSettling, isSettledInTransaction: isStored } = delivery;
     const isSingle = spans.length + retries.length === 1 && (spans[0]?.span.count ?? 1) === 1;
     if (startedAt === undefined || (isSettling && !isStored) || !isSingle) return false;
@@ -401,17 +401,23 @@ export class DeliveryDispatcher {
     delivery.keys = limiter && delivery.events.map(({ bytes }) => limiter.adopt(bytes));
   }
 
-  #orderOf(group: Group): KeyOrderIndex | undefined {
+  #orderOf(group: Group): PerKeyEventOrderIndex | undefined {
     const { limiter, limits, order, topic, id: groupId } = group;
     if (limiter === undefined || limits.perKey?.ordered !== true) return undefined;
     if (order !== undefined) return order;
     const onWork = (): void => this.requestPump(group);
-    return new KeyOrderIndex({ topicId: topic.id, groupId, shard: this.#shard, limiter, onWork });
+    return new PerKeyEventOrderIndex({
+      topicId: topic.id,
+      groupId,
+      shard: this.#shard,
+      limiter,
+      onWork,
+    });
   }
 
-  #newLimiter(group: Group): GroupLimiter {
+  #newLimiter(group: Group): GroupDeliveryLimiter {
     const { partitions } = group;
-    return new GroupLimiter(group.limits, {
+    return new GroupDeliveryLimiter(group.limits, {
       time: () => ({ now: this.#clock.monotonic(), wall: this.#clock.now() }),
       wakeAt: (sleeper, at) => this.#timeouts.set(sleeper, Math.ceil(at)),
       isParked: (key) => Array.from(partitions.values()).some((at) => at.parked.hasKey(key)),

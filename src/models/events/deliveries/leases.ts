@@ -5,7 +5,7 @@
  * A lease is a row. It is written only for a consumer that can reconnect, and only after a handler
  * has had the event for LEASE_AFTER_MS; most handlers finish sooner and cause no write. The
  * operation that settles the event deletes the row. After a restart, a leased event is reserved
- * until its consumer reconnects and claims it, or until RECONNECT_TIMEOUT_MS have passed.
+ * until its consumer reconnects and claims it, or until CONSUMER_RECONNECT_TIMEOUT_MS have passed.
  *
  * In a group with a concurrency limit, the lease is written before the event is sent (see
  * start-records.ts). lease-row.ts describes the format.
@@ -17,12 +17,12 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { isSingleEventDelivery, putLease, readLease } from "./lease-row.ts";
-import { takeQueuedEvent } from "./delivery-lookup.ts";
+import { dequeueWaitingEvent } from "./delivery-lookup.ts";
 import { leasesPrefix, prefixEnd, readLeaseKey } from "../topics/rows.ts";
 
 const LEASE_AFTER_MS = 100;
 /** The time that a disconnected consumer has to reconnect before its events fail. */
-export const RECONNECT_TIMEOUT_MS = 10_000;
+export const CONSUMER_RECONNECT_TIMEOUT_MS = 10_000;
 
 export class LeaseStore {
   readonly #shard: Shard;
@@ -85,19 +85,23 @@ export class LeaseStore {
         delivery.leaseKey = key;
         // Keep a cancelled delivery for the reconnect time plus one acknowledgement timeout. Its
         // consumer does not claim it on reconnecting, but keeps extending its lease.
-        this.#dispatcher.cancelledWork.keep(delivery, RECONNECT_TIMEOUT_MS + delivery.ackTimeoutMs);
+        this.#dispatcher.cancelledWork.keep(
+          delivery,
+          CONSUMER_RECONNECT_TIMEOUT_MS + delivery.ackTimeoutMs,
+        );
         continue;
       }
       const { sequence } = lease;
       const at = group.partitions.get(partition);
-      const taken = at && takeQueuedEvent({ tip: view, durable: view }, at, { sequence, offset });
+      const taken =
+        at && dequeueWaitingEvent({ tip: view, durable: view }, at, { sequence, offset });
       if (taken === undefined) stale.push(key);
       else {
         const delivery = this.#dispatcher.createUnassigned(group, taken);
         delivery.leaseKey = key;
         delivery.isUnconfirmed = lease.kind === "sent";
         this.#dispatcher.lease(delivery);
-        this.#dispatcher.extend(delivery, RECONNECT_TIMEOUT_MS);
+        this.#dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
       }
     }
     if (stale.length > 0) this.#shard.run((tx) => stale.forEach((key) => tx.delete(key)));

@@ -14,7 +14,7 @@ import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Partition } from "../topics/partition.ts";
 
-export class OpenDeliveries {
+export class OpenDeliveryRegistry {
   /** The secret key that signs delivery ids. It is set when the model starts. */
   key: Buffer = Buffer.alloc(16);
   readonly #random: Random;
@@ -68,8 +68,8 @@ export class OpenDeliveries {
   singleIds({ group, spans, retries, attempt }: Delivery): string[] {
     const same = { topicId: group.topic.id, groupId: group.id, moves: group.moves, attempt };
     const idOf = ({ number }: Partition, sequence: number, offset: number): string => {
-      const place = { partition: number, sequence, offset, serial: this.#serial };
-      return encodeDeliveryId(this.key, { ...same, ...place });
+      const idFields = { partition: number, sequence, offset, serial: this.#serial };
+      return encodeDeliveryId(this.key, { ...same, ...idFields });
     };
     const fired = spans.flatMap(({ at, span: { count, sequence, offset } }) => {
       return Array.from({ length: count }, (_, n) => idOf(at.partition, sequence + n, offset + n));

@@ -17,7 +17,7 @@ import type { Delivery, Group, GroupMember } from "../groups/group.ts";
 /**
  * How many urgent events a member may receive beyond its prefetch limit, and from which partitions.
  */
-export interface UrgentCapacity {
+export interface UrgentEventAllowance {
   readonly member: GroupMember;
   readonly partitions: readonly GroupPartition[];
   events: number;
@@ -27,7 +27,7 @@ export interface UrgentCapacity {
  * Returns whether urgent events may overtake prefetched events in this group. A group with limits
  * is excluded because it prefetches nothing, unless a member requests a number of credits.
  */
-export function allowsOvertaking(group: Group): boolean {
+export function allowsPriorityOvertaking(group: Group): boolean {
   return group.topic.priorities.length > 0 && !group.ephemeral && !group.isLimited;
 }
 
@@ -35,7 +35,7 @@ export function allowsOvertaking(group: Group): boolean {
  * Returns the prefetched deliveries of an in-process member that are less urgent than a queued
  * event.
  */
-export function overtakenDeliveries(member: GroupMember, now: number): readonly Delivery[] {
+export function lowerPriorityPrefetches(member: GroupMember, now: number): readonly Delivery[] {
   if (member.handlers !== undefined || member.isBrief) return [];
   const priority = urgentPriority(member, now);
   if (priority === undefined) return [];
@@ -47,9 +47,9 @@ export function overtakenDeliveries(member: GroupMember, now: number): readonly 
  * Returns the extra capacity of each member whose buffered events are less urgent than a queued
  * event. The most recently active member comes first.
  */
-export function urgentCapacities(group: Group, now: number): UrgentCapacity[] {
+export function urgentEventAllowances(group: Group, now: number): UrgentEventAllowance[] {
   const rooms = Array.from(group.members.values()).flatMap(
-    (member) => urgentCapacityOf(member, now) ?? [],
+    (member) => urgentAllowanceOf(member, now) ?? [],
   );
   return rooms.sort((a, b) => Math.sign(b.member.doneStartedAt - a.member.doneStartedAt) || 0);
 }
@@ -57,7 +57,7 @@ export function urgentCapacities(group: Group, now: number): UrgentCapacity[] {
 /**
  * Returns the deliveries that were assumed to be started, although the free handler took `urgent`.
  */
-export function wronglyStartedDeliveries(
+export function deliveriesWronglyMarkedStarted(
   member: GroupMember,
   urgent: Delivery,
 ): readonly Delivery[] {
@@ -70,7 +70,7 @@ export function wronglyStartedDeliveries(
   return assumed.slice(-surplus);
 }
 
-function urgentCapacityOf(member: GroupMember, now: number): UrgentCapacity | undefined {
+function urgentAllowanceOf(member: GroupMember, now: number): UrgentEventAllowance | undefined {
   // Never exceed credits that a consumer requested explicitly, because it relies on that limit.
   if (!member.takesByPriority || !member.isPaced) return undefined;
   if (member.isStuck || member.isBlocked || member.buffered.size === 0) return undefined;

@@ -8,7 +8,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { DeliveryBatchBuilder } from "../groups/delivery-batch-builder.ts";
-import type { DeliverySelection } from "../groups/delivery-batch-builder.ts";
+import type { EventsToDeliverOrPark } from "../groups/delivery-batch-builder.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group, GroupMember } from "../groups/group.ts";
 import { OrderedDeliveryBuilder } from "../groups/ordered-delivery-builder.ts";
@@ -16,7 +16,11 @@ import type { OrderedDeliveryBuilderOptions } from "../groups/ordered-delivery-b
 import { parkEvents } from "../groups/park.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import { DeliveryBalancer } from "./balancer.ts";
-import { allowsOvertaking, overtakenDeliveries, urgentCapacities } from "./overtaking.ts";
+import {
+  allowsPriorityOvertaking,
+  lowerPriorityPrefetches,
+  urgentEventAllowances,
+} from "./overtaking.ts";
 import { deferSendUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
 import type { DeliverySender } from "./start-records.ts";
 
@@ -31,7 +35,7 @@ const DELIVERIES_PER_RUN = 64;
 const FIRING_WAIT_MS = 10;
 
 /** The methods of `Dispatcher` that the pump uses. */
-export interface PumpDispatcher extends DeliverySender {
+export interface DispatcherForPump extends DeliverySender {
   assign(member: GroupMember, content: DeliveryContent): Delivery;
   takeBack(member: GroupMember, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
@@ -48,11 +52,11 @@ export class DeliveryPump {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #alarm: Alarm;
-  readonly #deliveries: PumpDispatcher;
+  readonly #deliveries: DispatcherForPump;
   readonly #balancer: DeliveryBalancer;
   #closed = false;
 
-  constructor({ shard, clock, alarm }: DeliveryPumpDependencies, deliveries: PumpDispatcher) {
+  constructor({ shard, clock, alarm }: DeliveryPumpDependencies, deliveries: DispatcherForPump) {
     this.#shard = shard;
     this.#clock = clock;
     this.#alarm = alarm;
@@ -67,7 +71,7 @@ export class DeliveryPump {
 
   request(group: Group): void {
     if (group.pumpScheduled || this.#closed) return;
-    const mayOvertake = group.members.size > 0 && allowsOvertaking(group);
+    const mayOvertake = group.members.size > 0 && allowsPriorityOvertaking(group);
     if (group.available.size === 0 && !mayOvertake) return;
     group.pumpScheduled = true;
     this.#clock.soon(() => {
@@ -80,7 +84,7 @@ export class DeliveryPump {
     if (areDeliveriesPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
     if (!this.#shard.isCurrent) return this.#retryLater(group);
     const now = this.#clock.now();
-    const mayOvertake = allowsOvertaking(group);
+    const mayOvertake = allowsPriorityOvertaking(group);
     if (mayOvertake) this.#recallOvertaken(group, now);
     this.#serveAvailable(group, now);
     // Send urgent events beyond the members' prefetch limits last, after the members with free
@@ -102,14 +106,14 @@ export class DeliveryPump {
     let hasMore = false;
     // A member that gets a delivery goes to the end of `available`, so this loop comes to it again.
     for (const member of group.available) {
-      const groupRoom = group.limiter?.capacity() ?? Number.POSITIVE_INFINITY;
-      if (groupRoom <= 0) return;
-      const room = Math.min(member.credits, groupRoom);
+      const groupCapacity = group.limiter?.capacity() ?? Number.POSITIVE_INFINITY;
+      if (groupCapacity <= 0) return;
+      const memberCapacity = Math.min(member.credits, groupCapacity);
       // A stuck member gets events only from partitions that no other member serves.
       const partitions = member.isStuck
         ? member.partitions.filter((at) => !group.isServed(at))
         : member.partitions;
-      const draft = this.#compose(member, partitions, { now, room });
+      const draft = this.#compose(member, partitions, { now, room: memberCapacity });
       if (draft.hasParked && !this.#park(group, draft)) {
         // Parking failed, but the selected events have left their queues and must still be
         // delivered.
@@ -132,7 +136,7 @@ export class DeliveryPump {
 
   #recallOvertaken(group: Group, now: number): void {
     for (const member of group.members.values()) {
-      const overtaken = overtakenDeliveries(member, now);
+      const overtaken = lowerPriorityPrefetches(member, now);
       if (overtaken.length === 0) continue;
       this.#deliveries.takeBack(member, overtaken, "A more urgent event is due");
     }
@@ -140,7 +144,7 @@ export class DeliveryPump {
 
   /** Sends urgent events beyond the members' prefetch limits, round-robin. */
   #serveUrgent(group: Group, now: number): void {
-    const rooms = urgentCapacities(group, now);
+    const rooms = urgentEventAllowances(group, now);
     if (rooms.length === 0) return;
     let made = 0;
     for (let next = rooms.shift(); next !== undefined; next = rooms.shift()) {
@@ -156,7 +160,7 @@ export class DeliveryPump {
     this.request(group);
   }
 
-  #handOut(member: GroupMember, draft: DeliverySelection): void {
+  #handOut(member: GroupMember, draft: EventsToDeliverOrPark): void {
     const delivery = this.#deliveries.assign(member, draft);
     if (!deferSendUntilStartStored(delivery, member)) this.#deliveries.send(delivery, member);
   }
@@ -169,7 +173,7 @@ export class DeliveryPump {
     member: GroupMember,
     partitions: readonly GroupPartition[],
     at: { readonly now: number; readonly room: number },
-  ): DeliverySelection {
+  ): EventsToDeliverOrPark {
     const { now, room } = at;
     const { group } = member;
     const { order } = group;
@@ -185,11 +189,12 @@ export class DeliveryPump {
     for (let first = 0, next = 0; first < partitions.length && draft.hasCapacity; first = next) {
       const { priority } = (partitions[first] as GroupPartition).partition;
       while (partitions[next]?.partition.priority === priority) next++;
-      const turn = (turns.get(priority) ?? 0) % (next - first);
-      turns.set(priority, turn + 1);
-      const places = partitions.slice(first + turn, next);
-      for (let k = first; k < first + turn; k++) places.push(partitions[k] as GroupPartition);
-      this.#fill(draft, places, now);
+      const rotationOffset = (turns.get(priority) ?? 0) % (next - first);
+      turns.set(priority, rotationOffset + 1);
+      const groupPartitions = partitions.slice(first + rotationOffset, next);
+      for (let k = first; k < first + rotationOffset; k++)
+        groupPartitions.push(partitions[k] as GroupPartition);
+      this.#fill(draft, groupPartitions, now);
     }
     return draft;
   }
@@ -198,25 +203,29 @@ export class DeliveryPump {
    * Adds events from the partitions to the delivery being built: retries and parked events first,
    * then by due time.
    */
-  #fill(draft: DeliveryBatchBuilder, places: readonly GroupPartition[], now: number): void {
-    for (const place of places) {
-      this.#readRetries(place, now);
-      draft.addRetry(place);
-      draft.addParked(place);
+  #fill(
+    draft: DeliveryBatchBuilder,
+    groupPartitions: readonly GroupPartition[],
+    now: number,
+  ): void {
+    for (const groupPartition of groupPartitions) {
+      this.#readRetries(groupPartition, now);
+      draft.addRetry(groupPartition);
+      draft.addParked(groupPartition);
       if (!draft.hasCapacity) return;
-      place.fill(this.#shard.durable);
+      groupPartition.fill(this.#shard.durable);
     }
-    draft.addSpans(places);
+    draft.addSpans(groupPartitions);
   }
 
   #composeOrdered(
     group: Group,
     sources: Omit<OrderedDeliveryBuilderOptions, "shard" | "all">,
-  ): DeliverySelection {
+  ): EventsToDeliverOrPark {
     const all = Array.from(group.partitions.values());
-    for (const place of all) {
-      this.#readRetries(place, sources.now);
-      place.fill(this.#shard.durable);
+    for (const groupPartition of all) {
+      this.#readRetries(groupPartition, sources.now);
+      groupPartition.fill(this.#shard.durable);
     }
     const draft = new OrderedDeliveryBuilder({ shard: this.#shard, all, ...sources });
     draft.fill();
@@ -228,11 +237,11 @@ export class DeliveryPump {
     return draft;
   }
 
-  #readRetries(place: GroupPartition, now: number): void {
-    const { retries } = place;
+  #readRetries(groupPartition: GroupPartition, now: number): void {
+    const { retries } = groupPartition;
     retries.readDue(this.#shard.tip, now);
     if (retries.nextAt > now && retries.nextAt < Number.POSITIVE_INFINITY) {
-      this.#alarm.set(place, retries.nextAt);
+      this.#alarm.set(groupPartition, retries.nextAt);
     }
   }
 
@@ -240,7 +249,7 @@ export class DeliveryPump {
    * Moves the selected events whose keys are at their limits into separate rows. If the write
    * fails, schedules a later run and returns false.
    */
-  #park(group: Group, { parked }: DeliverySelection): boolean {
+  #park(group: Group, { parked }: EventsToDeliverOrPark): boolean {
     try {
       parkEvents(this.#shard, group, parked);
       return true;

@@ -2,7 +2,7 @@
 import type { Delivery, GroupMember } from "../groups/group.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
 
-interface Parts {
+interface ReclaimDependencies {
   readonly dispatcher: DeliveryDispatcher;
   /** Takes the event of a delivery id out of the queue, or finds the delivery that has it now. */
   readonly recall: (id: string) => Delivery | undefined;
@@ -11,10 +11,10 @@ interface Parts {
 /**
  * Reassigns the deliveries in `heldIds` to a reconnected member, and requeues its other deliveries.
  */
-export function reclaimDeliveries(
+export function reclaimDeliveriesOnReconnect(
   member: GroupMember,
   heldIds: readonly string[],
-  { dispatcher, recall }: Parts,
+  { dispatcher, recall }: ReclaimDependencies,
 ): void {
   for (const id of heldIds) {
     const known = dispatcher.open.find(id);

@@ -5,13 +5,13 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
+import { deleteDeadLetterOnLateAck } from "../groups/dead-letters.ts";
 import type {
   DeliveryResponseHandler,
   DeliveryResponseDependencies,
 } from "./delivery-responses.ts";
-import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
-import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
+import { groupOfDelivery, findOpenDelivery, findOrRecreateDelivery } from "./delivery-lookup.ts";
 import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
 import type { DeliveryOutcome } from "./delivery-outcome-writer.ts";
 
@@ -26,16 +26,16 @@ interface Model extends Pick<
  * Stores the delivery's outcome. Throws UNAVAILABLE if another outcome is being stored; the caller
  * retries.
  */
-export function settleCommittedDelivery(
+export function ackOrNackInTransaction(
   tx: Transaction,
   { model, views }: { readonly model: Model; readonly views: DeliveryLookupDependencies["views"] },
   { deliveryId, outcome }: { readonly deliveryId: string; readonly outcome: DeliveryOutcome },
 ): void {
   const { catalog, groups, dispatcher, responses, results } = model;
   const { open } = dispatcher;
-  const place = open.decodeId(deliveryId);
-  const group = place && groupOfDelivery(model, place);
-  if (place === undefined || group === undefined) return;
+  const idFields = open.decodeId(deliveryId);
+  const group = idFields && groupOfDelivery(model, idFields);
+  if (idFields === undefined || group === undefined) return;
   const parts = {
     catalog,
     groups,
@@ -44,7 +44,7 @@ export function settleCommittedDelivery(
     unclaimed: dispatcher.createUnassigned.bind(dispatcher),
   };
   const own = open.find(deliveryId);
-  const holder = own === undefined ? findOpenDelivery(open, group, place) : undefined;
+  const holder = own === undefined ? findOpenDelivery(open, group, idFields) : undefined;
   if (holder !== undefined && holder.events.length > 1) {
     // Revoke and requeue the batch that now contains the event, because a batch can only be
     // acknowledged or rejected as a whole.
@@ -52,10 +52,10 @@ export function settleCommittedDelivery(
     dispatcher.giveBack(holder);
     holder.member?.subscriber.revoked?.(holder, "Another consumer settled one of its events");
   }
-  const delivery = own ?? recoverDelivery(parts, group, place);
+  const delivery = own ?? findOrRecreateDelivery(parts, group, idFields);
   if (delivery === undefined) {
-    if (!outcome.ok || !acknowledgeDeadLetter(tx, group, place)) return;
-    const at = { partition: group.topic.partition(place.partition), offset: place.offset };
+    if (!outcome.ok || !deleteDeadLetterOnLateAck(tx, group, idFields)) return;
+    const at = { partition: group.topic.partition(idFields.partition), offset: idFields.offset };
     return results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
   }
   if (delivery.isSettling) throw beingSettled();
@@ -63,7 +63,7 @@ export function settleCommittedDelivery(
     // The event was taken out of the queue. Lease it, so that it returns if this operation is
     // undone.
     dispatcher.lease(delivery);
-    dispatcher.extend(delivery, RECONNECT_TIMEOUT_MS);
+    dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
   }
   responses.settleIn(tx, delivery.deliveryId, outcome);
   if (own !== undefined) return;

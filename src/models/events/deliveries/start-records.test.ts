@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import type { GroupLimits } from "../groups/group-limits.ts";
-import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 
 const day = 86_400_000;
 const twoPerDay = { events: 2, perMs: day };
@@ -162,6 +162,6 @@ test("an event that may not have reached its consumer keeps its attempt", async 
   await db.subscribe(returning);
   await db.kill();
   const other = await db.subscribe();
-  await db.advance(RECONNECT_TIMEOUT_MS + 100);
+  await db.advance(CONSUMER_RECONNECT_TIMEOUT_MS + 100);
   assert.deepEqual([other.ids, other.attempts], [["a"], [1]]);
 });

@@ -12,7 +12,7 @@
  * safe side of the limit.
  */
 import type { Shard } from "../../../shard/shard.ts";
-import { limitsPerKey } from "../groups/group-limits.ts";
+import { effectivePerKeyLimits } from "../groups/group-limits.ts";
 import type { Delivery, Group, GroupMember } from "../groups/group.ts";
 import { rateWindowsPrefix } from "../topics/rows.ts";
 import { isSingleEventDelivery, putLease } from "./lease-row.ts";
@@ -70,7 +70,7 @@ export async function storeDeliveryStarts(
     if (isSettling) {
       // Do not send the delivery, because a late response to an earlier attempt is being stored as
       // its outcome. Start the timeout in case that write fails.
-      refundStart(delivery);
+      refundDeliveryRateLimit(delivery);
       deliveries.start(delivery);
     } else if (isStored) {
       member.releaseHeldBack(delivery, { isSent: true });
@@ -81,7 +81,7 @@ export async function storeDeliveryStarts(
 }
 
 /** Refunds the rate limit for a held-back delivery that will not be sent. */
-export function refundStart(delivery: Delivery): void {
+export function refundDeliveryRateLimit(delivery: Delivery): void {
   delivery.member?.releaseHeldBack(delivery, { isSent: false });
   for (const key of delivery.keys ?? []) delivery.group.limiter?.refund(key);
 }
@@ -90,7 +90,7 @@ export function refundStart(delivery: Delivery): void {
  * Stores the rate limit counts, so that deliveries that were never sent stop counting. Called when
  * the database closes.
  */
-export function storeRateRefunds(shard: Shard, groups: Iterable<Group>): void {
+export function storeRateLimitRefunds(shard: Shard, groups: Iterable<Group>): void {
   for (const { limiter, topic, id } of groups) {
     if (limiter?.storesStarts !== true) continue;
     try {
@@ -110,6 +110,6 @@ export function storeRateRefunds(shard: Shard, groups: Iterable<Group>): void {
  */
 export function needsLease(delivery: Delivery): boolean {
   const { limits } = delivery.group;
-  const hasSlot = (limits.concurrency ?? limitsPerKey(limits).concurrency) !== undefined;
+  const hasSlot = (limits.concurrency ?? effectivePerKeyLimits(limits).concurrency) !== undefined;
   return hasSlot && delivery.member?.isReturning === true && isSingleEventDelivery(delivery);
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AdaptiveWindow } from "./adaptive-window.ts";
+import { AdaptivePrefetchWindow } from "./adaptive-window.ts";
 
-function newPace(batch?: number): AdaptiveWindow {
-  return new AdaptiveWindow({ windowMax: 1000, batch, ackTimeoutMs: 30_000 });
+function newPace(batch?: number): AdaptivePrefetchWindow {
+  return new AdaptivePrefetchWindow({ windowMax: 1000, batch, ackTimeoutMs: 30_000 });
 }
 
 interface Consumer {
@@ -16,7 +16,7 @@ interface Consumer {
  * Simulates a consumer with an endless backlog and a network delay of half a millisecond. Each
  * handler takes `workMs` per event. Returns the window size after each acknowledgement.
  */
-function play(pace: AdaptiveWindow, { handlers, workMs, forMs }: Consumer): number[] {
+function play(pace: AdaptivePrefetchWindow, { handlers, workMs, forMs }: Consumer): number[] {
   const windows: number[] = [];
   /** Track when each handler becomes free, and when each sent event will be acknowledged. */
   const free = Array.from({ length: handlers }, () => 0);
@@ -41,7 +41,10 @@ const average = (numbers: readonly number[]): number => {
 test("a new consumer gets a few events, one by one", () => {
   const pace = newPace();
   assert.deepEqual([pace.window, pace.batch], [4, 1]);
-  assert.equal(new AdaptiveWindow({ windowMax: 2, batch: undefined, ackTimeoutMs: 1 }).window, 2);
+  assert.equal(
+    new AdaptivePrefetchWindow({ windowMax: 2, batch: undefined, ackTimeoutMs: 1 }).window,
+    2,
+  );
 });
 
 test("a fast consumer reaches the maximum window", () => {
@@ -94,9 +97,9 @@ test("allow() raises the window at once, up to the maximum", () => {
 
 test("a consumer that requested very many credits starts with larger deliveries", () => {
   const options = { windowMax: 100_000, batch: undefined, ackTimeoutMs: 30_000 };
-  const pace = new AdaptiveWindow({ ...options, credits: 100_000 });
+  const pace = new AdaptivePrefetchWindow({ ...options, credits: 100_000 });
   assert.equal(pace.batch, 100);
   pace.failed();
   assert.equal(pace.batch, 1);
-  assert.equal(new AdaptiveWindow({ ...options, credits: 1000 }).batch, 1);
+  assert.equal(new AdaptivePrefetchWindow({ ...options, credits: 1000 }).batch, 1);
 });

@@ -19,7 +19,7 @@
  */
 
 /** The initial window of a consumer whose speed is not known yet. */
-export const INITIAL_WINDOW_EVENTS = 4;
+export const INITIAL_PREFETCH_EVENTS = 4;
 /** How long events may wait in a consumer's buffer. It is enough to hide a network round trip. */
 const BUFFER_MS = 50;
 /** The throughput ratios that a larger and a smaller window must reach in order to be kept. */
@@ -36,7 +36,7 @@ const BATCH_MAX = 500;
 /** The initial batch size is the requested credits divided by this number. */
 const CREDITS_FOR_A_BATCH = 1000;
 
-export class AdaptiveWindow {
+export class AdaptivePrefetchWindow {
   readonly #windowMax: number;
   readonly #isBatchFixed: boolean;
   readonly #ackTimeoutMs: number;
@@ -70,7 +70,10 @@ export class AdaptiveWindow {
     const firstBatch = Math.floor(credits / CREDITS_FOR_A_BATCH);
     this.#batch = options.batch ?? Math.max(1, Math.min(firstBatch, BATCH_MAX));
     this.#ackTimeoutMs = options.ackTimeoutMs;
-    this.#window = this.#kept = Math.min(options.first ?? INITIAL_WINDOW_EVENTS, options.windowMax);
+    this.#window = this.#kept = Math.min(
+      options.first ?? INITIAL_PREFETCH_EVENTS,
+      options.windowMax,
+    );
   }
 
   /** The number of events that the consumer may hold. */

@@ -6,29 +6,29 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { readEventTag } from "../messages/read-event-tag.ts";
 import { deadLetterKeyToBlockerKey, blockersPrefix, prefixEnd } from "../topics/rows.ts";
-import { deadLetterBlockingTag } from "./group-limits.ts";
+import { keyTagIfDeadLettersBlock } from "./group-limits.ts";
 import type { Group } from "./group.ts";
 
 const mark = Buffer.alloc(1);
 
-export function putBlocker(
+export function blockKeyByDeadLetter(
   tx: Transaction,
   group: Group,
   letter: { readonly row: Key; readonly event: Uint8Array },
 ): void {
-  const tag = deadLetterBlockingTag(group.limits);
+  const tag = keyTagIfDeadLettersBlock(group.limits);
   if (tag === undefined || readEventTag(letter.event, Buffer.from(tag)) === undefined) return;
   tx.put(deadLetterKeyToBlockerKey(letter.row), mark);
   tx.onApplied(() => group.order?.added(letter.row, "dead"));
 }
 
-export function deleteBlocker(tx: Transaction, group: Group, letterRow: Key): void {
-  if (deadLetterBlockingTag(group.limits) === undefined) return;
+export function unblockKeyOfDeadLetter(tx: Transaction, group: Group, letterRow: Key): void {
+  if (keyTagIfDeadLettersBlock(group.limits) === undefined) return;
   tx.delete(deadLetterKeyToBlockerKey(letterRow));
   tx.onApplied(() => group.order?.removed(letterRow));
 }
 
-export function deleteBlockers(tx: Transaction, group: Group): void {
+export function unblockAllKeysOfGroup(tx: Transaction, group: Group): void {
   const prefix = blockersPrefix(group.topic.id, group.id);
   tx.deleteRange(prefix, prefixEnd(prefix));
   tx.onApplied(() => group.order?.invalidate());

@@ -1,10 +1,10 @@
 /** Counts a group's dead letters by error pattern and by due time. */
 import { TimeHistogram } from "../topics/time-histogram.ts";
-import { errorPattern } from "./error-pattern.ts";
+import { normalizeErrorMessage } from "./error-pattern.ts";
 
 const PATTERNS_MAX = 1000;
 /** The catch-all pattern for errors that exceed the limit on distinct patterns. */
-export const OTHER_ERRORS_PATTERN = "*";
+export const CATCH_ALL_ERROR_PATTERN = "*";
 
 /** An entry of the index that orders dead letters by time of death. */
 export interface DeadLetterIndexEntry {
@@ -31,9 +31,9 @@ export class DeadLetterCounts {
   readonly byDueTime = new TimeHistogram();
   readonly byPattern = new Map<string, ErrorPatternStats>();
   /**
-   * The number of dead letters that overflowed into OTHER_ERRORS_PATTERN. No pattern is added while
-   * it is positive, so that each dead letter is subtracted from the pattern under which it was
-   * counted.
+   * The number of dead letters that overflowed into CATCH_ALL_ERROR_PATTERN. No pattern is added
+   * while it is positive, so that each dead letter is subtracted from the pattern under which it
+   * was counted.
    */
   #overflow = 0;
   /**
@@ -63,9 +63,9 @@ export class DeadLetterCounts {
 
   /** Returns the pattern under which the error is counted. */
   patternOf(error: string): string {
-    if (error !== this.#last.error) this.#last = { error, pattern: errorPattern(error) };
+    if (error !== this.#last.error) this.#last = { error, pattern: normalizeErrorMessage(error) };
     const { pattern } = this.#last;
-    const hasRoom = this.byPattern.size < PATTERNS_MAX && this.#overflow === 0;
-    return hasRoom || this.byPattern.has(pattern) ? pattern : OTHER_ERRORS_PATTERN;
+    const hasCapacity = this.byPattern.size < PATTERNS_MAX && this.#overflow === 0;
+    return hasCapacity || this.byPattern.has(pattern) ? pattern : CATCH_ALL_ERROR_PATTERN;
   }
 }

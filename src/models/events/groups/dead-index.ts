@@ -13,9 +13,9 @@ import { encodeKeyU16, encodeKeyU48, readKeyU16, readKeyU48 } from "../../../bas
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import { deadLetterKey, deadLetterIndexPrefix } from "../topics/rows.ts";
-import { deleteBlocker, putBlocker } from "./blockers.ts";
+import { unblockKeyOfDeadLetter, blockKeyByDeadLetter } from "./blockers.ts";
 import type { DeadLetterIndexEntry } from "./dead-counts.ts";
-import { PATTERN_CHARACTERS_MAX } from "./error-pattern.ts";
+import { ERROR_PATTERN_CHARACTERS_MAX } from "./error-pattern.ts";
 import type { Group } from "./group.ts";
 import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
@@ -38,13 +38,13 @@ export function putDeadLetter(tx: Transaction, group: Group, letter: LocatedDead
   else deleteEntry(tx, group, { ...letter, failed: decodeFailedEvent(before) });
   tx.put(key, encodeFailedEvent(letter.failed));
   putDeadLetterIndexEntry(tx, group, letter);
-  putBlocker(tx, group, { row: key, event: letter.failed.event });
+  blockKeyByDeadLetter(tx, group, { row: key, event: letter.failed.event });
 }
 
 export function deleteDeadLetter(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
   const key = deadLetterKey(group.topic.id, group.id, letter);
   tx.delete(key);
-  deleteBlocker(tx, group, key);
+  unblockKeyOfDeadLetter(tx, group, key);
   deleteEntry(tx, group, letter);
   tx.onApplied(() => group.deadLetters--);
 }
@@ -57,7 +57,7 @@ export function putDeadLetterIndexEntry(
 ): void {
   const key = entryKey(group, letter);
   if (!group.isIndexed && tx.get(key) !== undefined) return;
-  const error = Buffer.from(letter.failed.error.slice(0, PATTERN_CHARACTERS_MAX), "utf8");
+  const error = Buffer.from(letter.failed.error.slice(0, ERROR_PATTERN_CHARACTERS_MAX), "utf8");
   const value = tx.reserve(key, ERROR_AT + error.length);
   value.writeUIntLE(letter.failed.due, 0, 6);
   value.set(error, ERROR_AT);

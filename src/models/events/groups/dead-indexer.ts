@@ -23,16 +23,16 @@ export interface DeadLetterIndexerDependencies {
 
 /** Works in the background until all of the groups are indexed, or the database is closed. */
 export async function indexDeadLetters(
-  parts: DeadLetterIndexerDependencies,
+  dependencies: DeadLetterIndexerDependencies,
   groups: readonly Group[],
 ): Promise<void> {
-  const { shard, clock } = parts;
+  const { shard, clock } = dependencies;
   for (const group of groups) {
     let after: Key | undefined;
     do {
       const start = after;
       try {
-        after = await shard.execute((tx) => indexPart(tx, parts, { group, after: start }));
+        after = await shard.execute((tx) => indexBatch(tx, dependencies, { group, after: start }));
       } catch (error) {
         if (!isCronosError(error)) throw error;
         if (error.code === "CLOSED") return;
@@ -44,7 +44,7 @@ export async function indexDeadLetters(
 }
 
 /** Indexes one batch of dead letters. Returns the key to continue after, or undefined when done. */
-function indexPart(
+function indexBatch(
   tx: Transaction,
   { catalog, groups }: DeadLetterIndexerDependencies,
   { group, after }: { readonly group: Group; readonly after: Key | undefined },

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import type { Key } from "../../../base/key.ts";
 import type { DeadLetterFilter, DeadLetterBatch } from "./dead-letters.ts";
-import { changeDeadLetters, countDeadLetters, readDeadLetters } from "./dead-letters.ts";
+import { redriveOrPurgeDeadLetters, countDeadLetters, readDeadLetters } from "./dead-letters.ts";
 import { EventEncoder } from "../messages/event-encoder.ts";
 import { GroupPartition } from "./group-partition.ts";
 import { Group } from "./group.ts";
@@ -84,12 +84,12 @@ test("readDeadLetters() and countDeadLetters() filter by group and ids", () => {
   assert.deepEqual(counted(), [3, 2]);
 });
 
-test("changeDeadLetters() redrives dead letters as first attempts in their own group", () => {
+test("redriveOrPurgeDeadLetters() redrives dead letters as first attempts in their own group", () => {
   const { store, groups, woken, counted } = withLetters({ 1: 2, 2: 2 });
   const filter = { ...all, groupId: 2 };
   const work = { filter, after: undefined, groups, history, results };
   const change = { kind: "redriven", at: 77 } as const;
-  assert.equal(shown(store.run((tx) => changeDeadLetters(tx, work, change))), "2:0 2:1");
+  assert.equal(shown(store.run((tx) => redriveOrPurgeDeadLetters(tx, work, change))), "2:0 2:1");
   assert.deepEqual(counted(), [2, 0]);
   assert.deepEqual(
     groups.map(({ deadLetters }) => deadLetters),
@@ -106,11 +106,11 @@ test("changeDeadLetters() redrives dead letters as first attempts in their own g
   }
 });
 
-test("changeDeadLetters() changes a bounded batch in one operation", () => {
+test("redriveOrPurgeDeadLetters() changes a bounded batch in one operation", () => {
   const { store, groups, counted } = withLetters({ 1: 1500 });
   const purge = (after: Key | undefined) => {
     const work = { filter: all, after, groups, history, results };
-    return store.run((tx) => changeDeadLetters(tx, work, { kind: "purged" }));
+    return store.run((tx) => redriveOrPurgeDeadLetters(tx, work, { kind: "purged" }));
   };
   const first = purge(undefined);
   assert.equal(first.letters.length, 1000);

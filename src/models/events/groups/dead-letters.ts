@@ -54,12 +54,15 @@ export function readDeadLetters(
   page: { readonly after: Key | undefined; readonly limit: number },
 ): DeadLetterBatch {
   const prefix = deadLettersPrefix(filter.topic.id, filter.groupId);
-  const behind = `${page.after ?? ""}\x00`;
+  const resumeKey = `${page.after ?? ""}\x00`;
   const letters: StoredDeadLetter[] = [];
   let rows = 0;
   let bytes = 0;
   let last: Key | undefined;
-  for (const [key, value] of view.range(behind > prefix ? behind : prefix, prefixEnd(prefix))) {
+  for (const [key, value] of view.range(
+    resumeKey > prefix ? resumeKey : prefix,
+    prefixEnd(prefix),
+  )) {
     if (letters.length >= page.limit || bytes >= PART_BYTES || rows >= OPERATION_ROWS) {
       return { letters, next: last };
     }
@@ -91,11 +94,11 @@ function isHeld(topic: Topic, key: Key): boolean {
 
 export interface DeadLetterHooks {
   readonly history: HistoryRecorder;
-  readonly results: { purged(tx: Transaction, group: Group, place: EventLocation): void };
+  readonly results: { purged(tx: Transaction, group: Group, location: EventLocation): void };
 }
 
 /** The parameters of one operation that changes a batch of dead letters. */
-export interface DeadLetterOperation extends DeadLetterHooks {
+export interface DeadLetterChangeRequest extends DeadLetterHooks {
   readonly filter: DeadLetterFilter;
   readonly after: Key | undefined;
   /** The topic's groups. */
@@ -110,9 +113,9 @@ export type DeadLetterChange =
   | { readonly kind: "purged" };
 
 /** Redrives or purges one batch of dead letters, and returns that batch. */
-export function changeDeadLetters(
+export function redriveOrPurgeDeadLetters(
   tx: Transaction,
-  { filter, after, groups, ...hooks }: DeadLetterOperation,
+  { filter, after, groups, ...hooks }: DeadLetterChangeRequest,
   change: DeadLetterChange,
 ): DeadLetterBatch {
   const part = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
@@ -120,12 +123,12 @@ export function changeDeadLetters(
   for (const letter of part.letters) {
     const group = byId.get(letter.groupId);
     if (group === undefined) tx.delete(letter.key);
-    else changeDeadLetter(tx, { group, letter, ...hooks }, change);
+    else redriveOrPurgeDeadLetter(tx, { group, letter, ...hooks }, change);
   }
   return part;
 }
 
-export function changeDeadLetter(
+export function redriveOrPurgeDeadLetter(
   tx: Transaction,
   {
     group,
@@ -159,15 +162,15 @@ export function changeDeadLetter(
  * Deletes a dead letter whose last attempt timed out but was then acknowledged. Returns false if
  * there is no such dead letter, or if its consumer had rejected the event.
  */
-export function acknowledgeDeadLetter(
+export function deleteDeadLetterOnLateAck(
   tx: Transaction,
   group: Group,
-  place: { readonly partition: number; readonly offset: number },
+  location: { readonly partition: number; readonly offset: number },
 ): boolean {
-  const key = deadLetterKey(group.topic.id, group.id, place);
+  const key = deadLetterKey(group.topic.id, group.id, location);
   const row = tx.get(key);
   const failed = row && decodeFailedEvent(row);
   if (failed === undefined || !isNoResponseError(failed.error)) return false;
-  deleteDeadLetter(tx, group, { partition: place.partition, offset: place.offset, failed });
+  deleteDeadLetter(tx, group, { partition: location.partition, offset: location.offset, failed });
   return true;
 }

@@ -11,10 +11,10 @@ import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DeliveryContent, DequeuedRetry, DequeuedEventRange } from "./group.ts";
-import type { GroupLimiter } from "./limiter.ts";
+import type { GroupDeliveryLimiter } from "./limiter.ts";
 import type { EventsToPark } from "./park.ts";
-import { readRetry } from "./retry-queue.ts";
-import type { RetryRef } from "./retry-queue.ts";
+import { readRetryRow } from "./retry-queue.ts";
+import type { RetryRowRef } from "./retry-queue.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
@@ -25,13 +25,13 @@ export const PARK_BATCH_EVENTS_MAX = 1000;
 export const PARK_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The events that were taken out of the queues: to be delivered, or to be parked. */
-export interface DeliverySelection extends DeliveryContent {
+export interface EventsToDeliverOrPark extends DeliveryContent {
   readonly parked: EventsToPark;
   readonly isEmpty: boolean;
   readonly hasParked: boolean;
 }
 
-export class DeliveryBatchBuilder implements DeliverySelection {
+export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
   readonly events: LocatedEventBytes[] = [];
   readonly spans: DequeuedEventRange[] = [];
   readonly retries: DequeuedRetry[] = [];
@@ -44,12 +44,12 @@ export class DeliveryBatchBuilder implements DeliverySelection {
   };
   readonly #shard: Shard;
   readonly #countMax: number;
-  readonly #limiter: GroupLimiter | undefined;
+  readonly #limiter: GroupDeliveryLimiter | undefined;
   #bytes = 0;
   #parkedBytes = 0;
   #isFull = false;
 
-  constructor(shard: Shard, countMax: number, limiter: GroupLimiter | undefined) {
+  constructor(shard: Shard, countMax: number, limiter: GroupDeliveryLimiter | undefined) {
     this.#shard = shard;
     this.#countMax = countMax;
     this.#limiter = limiter;
@@ -100,9 +100,9 @@ export class DeliveryBatchBuilder implements DeliverySelection {
   }
 
   /** Takes queued events in due-time order. On a tie, the partition that is listed first wins. */
-  addSpans(places: readonly GroupPartition[]): void {
+  addSpans(groupPartitions: readonly GroupPartition[]): void {
     while (this.hasCapacity && this.#canPark) {
-      const at = earliestOf(places);
+      const at = earliestOf(groupPartitions);
       if (at === undefined) return;
       const wanted = this.#countMax - this.events.length;
       const span = at.take(this.#limiter?.limits.perKey === undefined ? wanted : 1);
@@ -123,13 +123,13 @@ export class DeliveryBatchBuilder implements DeliverySelection {
    * Returns whether an event earlier than the parked event is queued, which happens after a
    * requeue.
    */
-  #followsQueued(at: GroupPartition, parked: RetryRef): boolean {
+  #followsQueued(at: GroupPartition, parked: RetryRowRef): boolean {
     if (at.nextOffset > parked.offset) return false;
-    return at.nextDue <= (readRetry(this.#shard.tip, parked)?.due ?? Number.NEGATIVE_INFINITY);
+    return at.nextDue <= (readRetryRow(this.#shard.tip, parked)?.due ?? Number.NEGATIVE_INFINITY);
   }
 
-  #addAlone(at: GroupPartition, retry: RetryRef): void {
-    const failed = readRetry(this.#shard.tip, retry);
+  #addAlone(at: GroupPartition, retry: RetryRowRef): void {
+    const failed = readRetryRow(this.#shard.tip, retry);
     if (failed === undefined) {
       // The retry row was deleted, so there is nothing to deliver.
       retry.owner.settled(retry);
@@ -201,10 +201,10 @@ export class DeliveryBatchBuilder implements DeliverySelection {
   }
 }
 
-function earliestOf(places: readonly GroupPartition[]): GroupPartition | undefined {
+function earliestOf(groupPartitions: readonly GroupPartition[]): GroupPartition | undefined {
   let earliest: GroupPartition | undefined;
   let dueMin = Number.POSITIVE_INFINITY;
-  for (const at of places) {
+  for (const at of groupPartitions) {
     const due = at.nextDue;
     if (due >= dueMin) continue;
     earliest = at;

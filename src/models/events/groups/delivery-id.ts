@@ -40,20 +40,20 @@ export interface DeliveryIdFields {
   readonly serial: number;
 }
 
-export type DeliveryOrigin = Pick<DeliveryIdFields, "topicId" | "partition">;
+export type DeliveryTopicPartition = Pick<DeliveryIdFields, "topicId" | "partition">;
 
 /** A scratch buffer shared by the synchronous functions of this file. */
 const bytes = Buffer.alloc(ID_BYTES);
 
-export function encodeDeliveryId(key: Buffer, place: DeliveryIdFields): string {
-  bytes.writeUInt32LE(place.topicId, 0);
-  bytes.writeUInt32LE(place.groupId, 4);
-  bytes.writeUInt16LE(place.moves & 0xffff, 8);
-  bytes.writeUInt16LE(place.partition, 10);
-  bytes.writeUIntLE(place.sequence, 12, 6);
-  bytes.writeUIntLE(place.offset, 18, 6);
-  bytes.writeUInt16LE(Math.min(place.attempt, DELIVERY_ID_ATTEMPT_MAX), 24);
-  bytes.writeUInt16LE(place.serial & 0xffff, 26);
+export function encodeDeliveryId(key: Buffer, idFields: DeliveryIdFields): string {
+  bytes.writeUInt32LE(idFields.topicId, 0);
+  bytes.writeUInt32LE(idFields.groupId, 4);
+  bytes.writeUInt16LE(idFields.moves & 0xffff, 8);
+  bytes.writeUInt16LE(idFields.partition, 10);
+  bytes.writeUIntLE(idFields.sequence, 12, 6);
+  bytes.writeUIntLE(idFields.offset, 18, 6);
+  bytes.writeUInt16LE(Math.min(idFields.attempt, DELIVERY_ID_ATTEMPT_MAX), 24);
+  bytes.writeUInt16LE(idFields.serial & 0xffff, 26);
   writeSipHash(key, bytes, { start: 0, end: FIELDS_BYTES, into: FIELDS_BYTES });
   return bytes.toString("base64url");
 }
@@ -74,7 +74,11 @@ export function decodeDeliveryId(key: Buffer, id: string): DeliveryIdFields | un
   };
 }
 
-export function encodeBatchDeliveryId(key: Buffer, of: DeliveryOrigin, drawn: Uint8Array): string {
+export function encodeBatchDeliveryId(
+  key: Buffer,
+  of: DeliveryTopicPartition,
+  drawn: Uint8Array,
+): string {
   bytes.writeUInt32LE(of.topicId, 0);
   bytes.set(drawn, 4);
   bytes.writeUInt16LE(of.partition, 10);
@@ -93,7 +97,7 @@ export function topicIdOfDeliveryId(key: Buffer, id: string): number | undefined
  * Reads the topic and partition from a delivery id without verifying it, in order to route a
  * request. Only the owning shard can verify the id.
  */
-export function unverifiedDeliveryOrigin(id: string): DeliveryOrigin | undefined {
+export function decodeUnverifiedTopicPartition(id: string): DeliveryTopicPartition | undefined {
   if (typeof id !== "string" || bytes.write(id.slice(0, 16), "base64url") !== 12) return undefined;
   return { topicId: bytes.readUInt32LE(0), partition: bytes.readUInt16LE(10) };
 }

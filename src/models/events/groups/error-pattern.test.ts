@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DeadLetterCounts } from "./dead-counts.ts";
-import { errorPattern } from "./error-pattern.ts";
+import { normalizeErrorMessage } from "./error-pattern.ts";
 
 const patterns: readonly (readonly [error: string, pattern: string])[] = [
   ["SMTP 421 too many connections from 10.0.0.7:25", "SMTP 421 too many connections from *"],
@@ -12,8 +12,8 @@ const patterns: readonly (readonly [error: string, pattern: string])[] = [
   ["", ""],
 ];
 
-test("errorPattern() replaces the variable parts of an error, except for status codes", () => {
-  for (const [error, pattern] of patterns) assert.equal(errorPattern(error), pattern);
+test("normalizeErrorMessage() replaces the variable parts of an error, except for status codes", () => {
+  for (const [error, pattern] of patterns) assert.equal(normalizeErrorMessage(error), pattern);
 });
 
 test("DeadLetterCounts limits its patterns, and subtracts each dead letter where it was counted", () => {

@@ -7,7 +7,7 @@
  */
 
 /** The number of leading characters of an error message that determine its pattern. */
-export const PATTERN_CHARACTERS_MAX = 200;
+export const ERROR_PATTERN_CHARACTERS_MAX = 200;
 
 const addresses = /\b[a-z][a-z\d+.-]{0,15}:\/\/[^\s"'<>]+|[\w.+-]{1,64}@[\w-]+(?:\.[\w-]+)+/gi;
 /**
@@ -16,9 +16,9 @@ const addresses = /\b[a-z][a-z\d+.-]{0,15}:\/\/[^\s"'<>]+|[\w.+-]{1,64}@[\w-]+(?
 const words = /\w+(?:[.:/-]\w+)*/g;
 const beforeStatus = /(?:^|\b(?:https?|smtp|status|code|error|answered|responded|with)\W{1,3})$/i;
 
-export function errorPattern(error: string): string {
+export function normalizeErrorMessage(error: string): string {
   const [line = ""] = error
-    .slice(0, PATTERN_CHARACTERS_MAX)
+    .slice(0, ERROR_PATTERN_CHARACTERS_MAX)
     .trim()
     .split(/[\r\n]/, 1);
   const text = line.replaceAll(addresses, "*");

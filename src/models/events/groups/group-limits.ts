@@ -15,22 +15,22 @@ export interface ConcurrencyAndRateLimits {
 }
 
 export interface GroupLimits extends ConcurrencyAndRateLimits {
-  readonly perKey?: KeyLimits;
+  readonly perKey?: PerKeyDeliveryLimits;
 }
 
-export interface KeyLimits extends ConcurrencyAndRateLimits {
+export interface PerKeyDeliveryLimits extends ConcurrencyAndRateLimits {
   readonly tag: string;
   readonly ordered?: boolean;
   readonly onDead?: "block" | "continue";
 }
 
 /** Returns the per-key tag if dead letters block their keys, and undefined otherwise. */
-export function deadLetterBlockingTag({ perKey }: GroupLimits): string | undefined {
+export function keyTagIfDeadLettersBlock({ perKey }: GroupLimits): string | undefined {
   return perKey?.ordered === true && perKey.onDead !== "continue" ? perKey.tag : undefined;
 }
 
 /** Returns the limits of each key, including the concurrency of 1 that `ordered` implies. */
-export function limitsPerKey({ perKey }: GroupLimits): ConcurrencyAndRateLimits {
+export function effectivePerKeyLimits({ perKey }: GroupLimits): ConcurrencyAndRateLimits {
   return perKey?.ordered === true ? { ...perKey, concurrency: 1 } : (perKey ?? {});
 }
 

@@ -10,10 +10,10 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import { readFiredLog } from "../topics/fired.ts";
-import { ParkedQueue } from "./parked-queue.ts";
-import { SkippedEvents } from "./skipped-events.ts";
+import { ParkedEventQueue } from "./parked-queue.ts";
+import { EventOffsetsToSkip } from "./skipped-events.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type {
   GroupPartitionState,
@@ -23,14 +23,14 @@ import type {
 import type { Partition } from "../topics/partition.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { RetryQueue } from "./retry-queue.ts";
-import type { RetryRef } from "./retry-queue.ts";
+import type { RetryRowRef } from "./retry-queue.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import { deadLetterKey, positionKey } from "../topics/rows.ts";
 import type { CachedBlockOwner, GroupBlockCache } from "./group-block-cache.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { EventRangeList } from "./event-range-list.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
-import type { WatchedGroup } from "./row-watcher.ts";
+import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
 /** The maximum number of fired events that are read ahead into the in-memory queue. */
 export const QUEUED_EVENTS_MAX = 4096;
@@ -53,8 +53,8 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   readonly partition: Partition;
   readonly key: Key;
   readonly retries: RetryQueue;
-  readonly parked: ParkedQueue;
-  readonly #leftOut: SkippedEvents;
+  readonly parked: ParkedEventQueue;
+  readonly #leftOut: EventOffsetsToSkip;
   readonly #spans = new EventRangeList();
   #offsetMin = 0;
   #dueMin = 0;
@@ -66,15 +66,15 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   /** The number of queued events that were cancelled, and will be skipped when they are reached. */
   #cancelled = 0;
   /** The sequence number after the last event that was finished, moved to a retry row or parked. */
-  #settledEnd = 0;
-  #block: Block | undefined;
+  #finishedEnd = 0;
+  #block: EventBlock | undefined;
   /** The value of the partition's `rewrites` when `#block` was read, to detect a stale block. */
   #blockRewrites = 0;
   readonly #onWork: () => void;
   readonly #blocks: GroupBlockCache;
 
   constructor(
-    group: WatchedGroup & { readonly id: number; readonly ephemeral: boolean },
+    group: GroupWithRowWatcher & { readonly id: number; readonly ephemeral: boolean },
     partition: Partition,
     { onWork, blocks }: GroupPartitionHooks,
   ) {
@@ -87,9 +87,9 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.#blocks = blocks;
     this.key = positionKey(topicId, group.id, partition.number);
     this.retries = new RetryQueue(topicId, group.id, partition.number);
-    this.parked = new ParkedQueue(topicId, group.id, partition.number);
+    this.parked = new ParkedEventQueue(topicId, group.id, partition.number);
     this.retries.group = this.parked.group = group;
-    this.#leftOut = new SkippedEvents(topicId, group.id, partition.number);
+    this.#leftOut = new EventOffsetsToSkip(topicId, group.id, partition.number);
   }
 
   /** Called by the alarm when the next retry is due. */
@@ -106,11 +106,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.#dueMin = position.dueMin;
     this.#dueMinEnd = position.dueMinEnd ?? Number.POSITIVE_INFINITY;
     this.#cancelled = 0;
-    this.#settledEnd = position.sequence;
+    this.#finishedEnd = position.sequence;
     for (const [i, gap] of gaps.entries()) {
       const end = gap.sequence + gap.count;
       while (spans.read < end) this.#readTo(view, end);
-      this.#appendSettled(view, gaps[i + 1]?.sequence ?? position.sequence);
+      this.#appendFinished(view, gaps[i + 1]?.sequence ?? position.sequence);
     }
     this.retries.reset(view);
     this.parked.reset(view);
@@ -200,7 +200,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
 
   /** Whether a requeued event precedes an event that is already finished, retrying or parked. */
   get hasQueuedGap(): boolean {
-    return (this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY) < this.#settledEnd;
+    return (this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY) < this.#finishedEnd;
   }
 
   /**
@@ -250,8 +250,8 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
       if (owner.isOut(row)) return "out";
       return owner === this.retries || hasFailed(view, row) ? "retrying" : "ready";
     }
-    const place = { partition: this.partition.number, offset };
-    const letter = deadLetterKey(this.topicId, this.groupId, place);
+    const location = { partition: this.partition.number, offset };
+    const letter = deadLetterKey(this.topicId, this.groupId, location);
     return view.get(letter) === undefined ? "acknowledged" : "dead";
   }
 
@@ -274,7 +274,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
    * Returns whether to skip the event: it was removed, or the group finished it before a
    * reschedule.
    */
-  isPassedOver(block: Block, offset: number): boolean {
+  isPassedOver(block: EventBlock, offset: number): boolean {
     return block.isGone(offset - block.firstOffset) || this.#leftOut.has(offset);
   }
 
@@ -305,7 +305,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
    * Takes the event from the retries or the parked events, or returns undefined if it is in
    * neither.
    */
-  pickRow(view: ReadView, offset: number): RetryRef | undefined {
+  pickRow(view: ReadView, offset: number): RetryRowRef | undefined {
     return this.retries.pick(view, offset) ?? this.parked.pick(view, offset);
   }
 
@@ -324,7 +324,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
 
   markSettled(tx: Transaction, span: GroupEventRange): void {
     this.#spans.markSettled(span);
-    this.#settledEnd = Math.max(this.#settledEnd, span.sequence + span.count);
+    this.#finishedEnd = Math.max(this.#finishedEnd, span.sequence + span.count);
     tx.onUndone(() => this.#spans.unmarkSettled(span));
     this.#leftOut.remove(tx, span.offset, span.count);
   }
@@ -354,7 +354,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   /** Returns the block that contains `offset`, and caches it for the next call. */
-  block(view: ReadView, offset: number): Block | undefined {
+  block(view: ReadView, offset: number): EventBlock | undefined {
     const last = this.#block;
     const { rewrites } = this.partition;
     if (last !== undefined && offset >= last.firstOffset && offset < last.endOffset) {
@@ -415,7 +415,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     for (const dueSpan of dueSpans) this.#append(dueSpan);
     // Treat a missing part of the fired log as finished, because retention removes only events that
     // the group has finished or that are older than the group.
-    if (dueSpans.length === 0) this.#appendSettled(view, to);
+    if (dueSpans.length === 0) this.#appendFinished(view, to);
   }
 
   /**
@@ -431,7 +431,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
       this.#spans.append(dueSpan, { from: leftOut, to: count, isLeftOut: false });
   }
 
-  #appendSettled(view: ReadView, to: number): void {
+  #appendFinished(view: ReadView, to: number): void {
     if (to === this.#spans.read) return;
     const [last] = readFiredLog(view, this.partition, { from: to - 1, to, eventsMax: 1 });
     const endOffset = last === undefined ? this.#spans.offset : last.offset + last.count;

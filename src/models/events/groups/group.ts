@@ -18,21 +18,21 @@ import type { Key } from "../../../base/key.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { retryPolicyOfEvent } from "../messages/retry-policy.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
-import { HangSuspicion } from "./hang-suspicion.ts";
+import { SuspectedHangTracker } from "./hang-suspicion.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { GroupPartition } from "./group-partition.ts";
-import type { GroupLimiter } from "./limiter.ts";
-import { AdaptiveWindow } from "./adaptive-window.ts";
-import type { RetryRef } from "./retry-queue.ts";
-import { SentEvent } from "./sent-event.ts";
+import type { GroupDeliveryLimiter } from "./limiter.ts";
+import { AdaptivePrefetchWindow } from "./adaptive-window.ts";
+import type { RetryRowRef } from "./retry-queue.ts";
+import { LazyDeliveredEvent } from "./sent-event.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { TrackedCrashMarker } from "./crash-marker.ts";
 import type { RowTally } from "../topics/row-tally.ts";
 import type { DeadLetterCounts, DeadLetterIndexEntry } from "./dead-counts.ts";
-import type { KeyOrderIndex } from "./key-order.ts";
-import { PostponedKeys } from "./postponed-keys.ts";
+import type { PerKeyEventOrderIndex } from "./key-order.ts";
+import { PostponedKeyTracker } from "./postponed-keys.ts";
 
 /** The value of a group's row. */
 export interface GroupRow {
@@ -60,7 +60,7 @@ export interface ConsumerAddress {
 }
 
 /** The state that a member takes along when its topic moves to another shard. */
-export interface MovedMemberState {
+export interface MemberStateForTopicMove {
   readonly group: string;
   /** The ids of the member's deliveries, in the order in which they were sent. */
   readonly heldIds: readonly string[];
@@ -81,7 +81,7 @@ export interface Subscriber {
    * Called when the topic leaves this shard, which ends the membership; see SubscribeRequest.moved.
    * A topic cannot move while it has a subscriber without this method.
    */
-  moved?(member: MovedMemberState): void;
+  moved?(member: MemberStateForTopicMove): void;
   /** Called when the member no longer holds the delivery, for any reason. */
   dropped?(delivery: Delivery): void;
   /**
@@ -128,7 +128,7 @@ export class GroupMember {
   readonly isReturning: boolean;
   readonly takesByPriority: boolean;
   readonly isBrief: boolean;
-  readonly pace: AdaptiveWindow;
+  readonly pace: AdaptivePrefetchWindow;
   /** The member's open deliveries, in the order in which they were sent. */
   readonly deliveries = new Set<Delivery>();
   /**
@@ -149,7 +149,7 @@ export class GroupMember {
    * Whether the member let a delivery time out and has been silent since. Others are served first.
    */
   isStuck = false;
-  readonly hangSuspicion = new HangSuspicion();
+  readonly hangSuspicion = new SuspectedHangTracker();
   /** The monotonic time of the member's last response to a delivery. */
   respondedAt = Number.NEGATIVE_INFINITY;
   /** The shard time of the member's last acknowledgement. */
@@ -205,7 +205,7 @@ export class GroupMember {
     // A consumer that can reconnect asks for more credits itself, so it starts with one event per
     // handler.
     const first = options.isReturning ? { first: options.handlers ?? 1 } : {};
-    this.pace = new AdaptiveWindow({
+    this.pace = new AdaptivePrefetchWindow({
       windowMax,
       batch,
       ackTimeoutMs,
@@ -390,10 +390,10 @@ export class Group {
   isPaused: boolean;
   limits: GroupLimits;
   /** Enforces the limits. It is undefined if the group has no limits and no parked events. */
-  limiter: GroupLimiter | undefined;
+  limiter: GroupDeliveryLimiter | undefined;
   /** Keeps the events of each key in order. It exists only if `perKey.ordered` is set. */
-  order: KeyOrderIndex | undefined;
-  readonly postponedKeys: PostponedKeys;
+  order: PerKeyEventOrderIndex | undefined;
+  readonly postponedKeys: PostponedKeyTracker;
   /** Whether `DeliveryPump` is already scheduled to deliver this group's queued events. */
   pumpScheduled = false;
   /**
@@ -419,7 +419,7 @@ export class Group {
     this.moves = row.moves ?? 0;
     this.isPaused = row.paused ?? false;
     this.limits = row.limits ?? {};
-    this.postponedKeys = new PostponedKeys(topic.id, row.id);
+    this.postponedKeys = new PostponedKeyTracker(topic.id, row.id);
     this.isIndexed = row.indexed ?? false;
   }
 
@@ -448,7 +448,7 @@ export interface DequeuedEventRange {
 
 export interface DequeuedRetry {
   readonly at: GroupPartition;
-  readonly retry: RetryRef;
+  readonly retry: RetryRowRef;
 }
 
 /** The contents of a delivery. */
@@ -579,7 +579,7 @@ export class Delivery implements AlarmTarget {
   /** Releases the bytes of the events after they were sent. They are read again if needed. */
   releaseBytes(): void {
     const read = (event: LocatedEventBytes): Uint8Array => this.#hooks.read(this, event);
-    this.events = this.events.map((event) => new SentEvent(event, read));
+    this.events = this.events.map((event) => new LazyDeliveredEvent(event, read));
   }
 
   /** Marks the delivery as awaiting an outcome again, because its outcome could not be stored. */

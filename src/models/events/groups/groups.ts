@@ -3,10 +3,10 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { deleteBlockers } from "./blockers.ts";
+import { unblockAllKeysOfGroup } from "./blockers.ts";
 import { countDeadLetters } from "./dead-letters.ts";
 import { readFiredLog } from "../topics/fired.ts";
-import { deadLetterBlockingTag } from "./group-limits.ts";
+import { keyTagIfDeadLettersBlock } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
 import type { GroupRow } from "./group.ts";
@@ -145,9 +145,9 @@ export class GroupRegistry {
   ensurePosition(
     tx: Transaction,
     group: Group,
-    place: { readonly partition: Partition; readonly target: SeekTarget },
+    location: { readonly partition: Partition; readonly target: SeekTarget },
   ): GroupPartition {
-    const { partition, target } = place;
+    const { partition, target } = location;
     const known = group.partitions.get(partition.number);
     if (known !== undefined) return known;
     const at = this.#addPosition(group, partition);
@@ -180,11 +180,11 @@ export class GroupRegistry {
     move: { readonly at: GroupPartition; readonly target: SeekTarget },
   ): void {
     const { at, target } = move;
-    const place = [at.topicId, at.groupId, at.partition.number] as const;
+    const location = [at.topicId, at.groupId, at.partition.number] as const;
     group.postponedKeys.clear(tx);
     const kinds = [retriesPrefix, parkedPrefix, leasesPrefix, skippedEventsPrefix, blockersPrefix];
     for (const prefixOf of kinds) {
-      const prefix = prefixOf(...place);
+      const prefix = prefixOf(...location);
       tx.deleteRange(prefix, prefixEnd(prefix));
     }
     this.#store(tx, at, startPosition(tx, at.partition, target));
@@ -230,8 +230,9 @@ export class GroupRegistry {
     tx.onUndone(() => {
       group.limits = before;
     });
-    tx.onApplied(() => this.#noteOrder(group.topic));
-    if (deadLetterBlockingTag(limits) !== deadLetterBlockingTag(before)) deleteBlockers(tx, group);
+    tx.onApplied(() => this.#updateOrderedFlag(group.topic));
+    if (keyTagIfDeadLettersBlock(limits) !== keyTagIfDeadLettersBlock(before))
+      unblockAllKeysOfGroup(tx, group);
     if (limits.perKey?.tag !== before.perKey?.tag) group.postponedKeys.clear(tx);
     const rates = rateWindowsPrefix(group.topic.id, group.id);
     // Delete the stored start times of the rate limits that no longer apply. The whole group's row
@@ -291,7 +292,7 @@ export class GroupRegistry {
       tx.deleteRange(prefix, prefixEnd(prefix));
     }
     this.of(topic).delete(group.name);
-    if (group.isLimited) tx.onApplied(() => this.#noteOrder(topic));
+    if (group.isLimited) tx.onApplied(() => this.#updateOrderedFlag(topic));
     for (const at of group.partitions.values()) {
       at.partition.positions.delete(at);
       at.close();
@@ -324,14 +325,14 @@ export class GroupRegistry {
       group.postponedKeys.load(view);
       this.#loadPositions(view, group);
     }
-    this.#noteOrder(topic);
-    for (const gone of known.values()) {
-      for (const at of gone.partitions.values()) at.partition.positions.delete(at);
+    this.#updateOrderedFlag(topic);
+    for (const removedGroup of known.values()) {
+      for (const at of removedGroup.partitions.values()) at.partition.positions.delete(at);
     }
     return [...known.values()];
   }
 
-  #noteOrder(topic: Topic): void {
+  #updateOrderedFlag(topic: Topic): void {
     const groups = Array.from(this.of(topic).values());
     topic.hasOrderedGroup = groups.some(({ limits }) => limits.perKey?.ordered === true);
   }
@@ -404,8 +405,8 @@ function startPosition(
     const { sequence = 0, offsetMin = 0 } = target.resume.get(partition.number) ?? {};
     // Resume no later than the end of the fired log. Events that were sent may have been lost
     // since, if fsync-mode allows that.
-    const place = positionAt(view, partition, Math.min(sequence, end));
-    return { ...start, ...place, offsetMin: Math.min(offsetMin, partition.nextOffset) };
+    const location = positionAt(view, partition, Math.min(sequence, end));
+    return { ...start, ...location, offsetMin: Math.min(offsetMin, partition.nextOffset) };
   }
   // One offset applies to all partitions. A partition that has not reached it starts at its end.
   if ("offset" in target) {

@@ -8,7 +8,7 @@ import type { AlarmTarget } from "../timing/alarm.ts";
 
 const DOUBLINGS_MAX = 6;
 
-export class HangSuspicion implements AlarmTarget {
+export class SuspectedHangTracker implements AlarmTarget {
   #times = 0;
   #onOver: (() => void) | undefined;
 

@@ -20,13 +20,13 @@ import {
   retriesPrefix,
 } from "../topics/rows.ts";
 import type { GroupPartition } from "./group-partition.ts";
-import type { GroupLimiter } from "./limiter.ts";
-import { rankPrecedes, RankHeap } from "./rank-heap.ts";
-import type { EventRank } from "./rank-heap.ts";
+import type { GroupDeliveryLimiter } from "./limiter.ts";
+import { eventSortsBefore, EventOrderHeap } from "./rank-heap.ts";
+import type { EventSortKey } from "./rank-heap.ts";
 import { decodeFailedEvent } from "./retry.ts";
-import type { EventRowKind, RowWatcher } from "./row-watcher.ts";
+import type { EventRowKind, EventRowWatcher } from "./row-watcher.ts";
 
-interface Entry extends EventRank {
+interface Entry extends EventSortKey {
   readonly row: Key;
   readonly kind: EventRowKind;
   /**
@@ -40,30 +40,30 @@ interface Entry extends EventRank {
 }
 
 interface KeyQueue {
-  readonly entries: RankHeap<Entry>;
+  readonly entries: EventOrderHeap<Entry>;
   /** The number of entries that are not marked as removed. */
   size: number;
 }
 
-export interface KeyOrderDependencies {
+export interface PerKeyOrderDependencies {
   readonly topicId: number;
   readonly groupId: number;
   readonly shard: { readonly tip: ReadView };
-  readonly limiter: GroupLimiter;
+  readonly limiter: GroupDeliveryLimiter;
   /** Called when there may be events to deliver. */
   readonly onWork: () => void;
 }
 
-export class KeyOrderIndex implements RowWatcher {
-  readonly limiter: GroupLimiter;
-  readonly #parts: KeyOrderDependencies;
+export class PerKeyEventOrderIndex implements EventRowWatcher {
+  readonly limiter: GroupDeliveryLimiter;
+  readonly #parts: PerKeyOrderDependencies;
   readonly #entries = new Map<Key, Entry>();
   readonly #queues = new Map<string, KeyQueue>();
   /** The parked events that may be able to start, by partition. nextParked() verifies them. */
-  readonly #candidates = new Map<number, RankHeap<Entry>>();
+  readonly #candidates = new Map<number, EventOrderHeap<Entry>>();
   #isStale = true;
 
-  constructor(parts: KeyOrderDependencies) {
+  constructor(parts: PerKeyOrderDependencies) {
     this.#parts = parts;
     this.limiter = parts.limiter;
   }
@@ -112,14 +112,14 @@ export class KeyOrderIndex implements RowWatcher {
   /**
    * Returns whether the event may start: it is the first of its key, and the key's limits allow it.
    */
-  admits(key: string, event: EventRank): boolean {
+  admits(key: string, event: EventSortKey): boolean {
     this.#refresh();
     const first = this.#firstOf(key);
-    return (first === undefined || !rankPrecedes(first, event)) && this.limiter.admits(key);
+    return (first === undefined || !eventSortsBefore(first, event)) && this.limiter.admits(key);
   }
 
   /** Returns the partition's earliest parked event that may start now. */
-  nextParked(at: GroupPartition): (EventRank & { readonly row: Key }) | undefined {
+  nextParked(at: GroupPartition): (EventSortKey & { readonly row: Key }) | undefined {
     this.#refresh();
     const candidates = this.#candidates.get(at.partition.number);
     if (candidates === undefined) return undefined;
@@ -156,7 +156,7 @@ export class KeyOrderIndex implements RowWatcher {
     this.#parts.onWork();
     if (entry.isCandidate) return;
     entry.isCandidate = true;
-    const candidates = this.#candidates.get(entry.partition) ?? new RankHeap<Entry>();
+    const candidates = this.#candidates.get(entry.partition) ?? new EventOrderHeap<Entry>();
     this.#candidates.set(entry.partition, candidates);
     candidates.push(entry);
   }
@@ -170,7 +170,7 @@ export class KeyOrderIndex implements RowWatcher {
     const entry = { due, partition, offset, row, kind, key, isRemoved: false, isCandidate: false };
     this.#entries.set(row, entry);
     if (key === undefined) return;
-    const queue = this.#queues.get(key) ?? { entries: new RankHeap<Entry>(), size: 0 };
+    const queue = this.#queues.get(key) ?? { entries: new EventOrderHeap<Entry>(), size: 0 };
     this.#queues.set(key, queue);
     queue.entries.push(entry);
     queue.size++;

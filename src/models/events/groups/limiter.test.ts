@@ -3,13 +3,13 @@ import { test } from "node:test";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import { EventEncoder } from "../messages/event-encoder.ts";
 import type { GroupLimits } from "./group-limits.ts";
-import { GroupLimiter } from "./limiter.ts";
+import { GroupDeliveryLimiter } from "./limiter.ts";
 
 /** Creates a limiter with a manual clock and a set of the keys that have parked events. */
 function limiterOf(limits: GroupLimits) {
   const alarms = new Map<AlarmTarget, number>();
   const state = { now: 0, opened: 0, parked: new Set<string>(), alarms };
-  const limiter = new GroupLimiter(limits, {
+  const limiter = new GroupDeliveryLimiter(limits, {
     time: () => ({ now: state.now, wall: state.now }),
     wakeAt: (sleeper, at) => void state.alarms.set(sleeper, at),
     isParked: (key) => state.parked.has(key),

@@ -9,8 +9,8 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
-import { StartLimiter, isRatePersisted } from "./start-limiter.ts";
-import { limitsPerKey } from "./group-limits.ts";
+import { ConcurrencyAndRateLimiter, isRateLimitUsagePersisted } from "./start-limiter.ts";
+import { effectivePerKeyLimits } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { ClockReading } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
@@ -37,15 +37,15 @@ export interface LimiterHooks {
   postponedUntil?(key: string): number | undefined;
 }
 
-export class GroupLimiter {
+export class GroupDeliveryLimiter {
   /** The keys with parked events that may have capacity again. `DeliveryPump` consumes this set. */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
-  readonly #whole: StartLimiter;
+  readonly #groupLimiter: ConcurrencyAndRateLimiter;
   #limits: GroupLimits;
   #tag: Buffer | undefined;
-  readonly #gates = new Map<string, StartLimiter>();
-  #gatesMax = SWEEP_GATES_MIN;
+  readonly #keyLimiters = new Map<string, ConcurrencyAndRateLimiter>();
+  #keyLimitersMax = SWEEP_GATES_MIN;
   /** The keys whose rows store() must write, or delete if their idle limiters were discarded. */
   readonly #unstored = new Set<string>();
   /**
@@ -57,7 +57,7 @@ export class GroupLimiter {
   constructor(limits: GroupLimits, hooks: LimiterHooks) {
     this.#limits = limits;
     this.#hooks = hooks;
-    this.#whole = new StartLimiter(limits, () => hooks.onOpen());
+    this.#groupLimiter = new ConcurrencyAndRateLimiter(limits, () => hooks.onOpen());
     this.#tag = tagBytes(limits);
   }
 
@@ -67,7 +67,10 @@ export class GroupLimiter {
 
   /** Whether starts must be stored before handlers get their events. */
   get storesStarts(): boolean {
-    return isRatePersisted(this.#limits.rate) || isRatePersisted(this.#limits.perKey?.rate);
+    return (
+      isRateLimitUsagePersisted(this.#limits.rate) ||
+      isRateLimitUsagePersisted(this.#limits.perKey?.rate)
+    );
   }
 
   /**
@@ -75,14 +78,17 @@ export class GroupLimiter {
    */
   change(limits: GroupLimits): void {
     const { now } = this.#hooks.time();
-    if (limits.perKey?.tag !== this.#limits.perKey?.tag) this.#gates.clear();
-    if (isRatePersisted(limits.perKey?.rate) && !isRatePersisted(this.#limits.perKey?.rate)) {
-      for (const key of this.#gates.keys()) this.#unstored.add(key);
+    if (limits.perKey?.tag !== this.#limits.perKey?.tag) this.#keyLimiters.clear();
+    if (
+      isRateLimitUsagePersisted(limits.perKey?.rate) &&
+      !isRateLimitUsagePersisted(this.#limits.perKey?.rate)
+    ) {
+      for (const key of this.#keyLimiters.keys()) this.#unstored.add(key);
     }
     this.#limits = limits;
     this.#tag = tagBytes(limits);
-    this.#whole.change(limits, now);
-    for (const gate of this.#gates.values()) gate.change(limitsPerKey(limits), now);
+    this.#groupLimiter.change(limits, now);
+    for (const gate of this.#keyLimiters.values()) gate.change(effectivePerKeyLimits(limits), now);
   }
 
   /** Returns the event's key for the per-key limits, or undefined if it has none. */
@@ -93,8 +99,8 @@ export class GroupLimiter {
 
   /** Returns how many events the group may start now. If none may, onOpen() is called later. */
   capacity(): number {
-    if (this.#hooks.time().now >= this.#closedUntil) return this.#capacityOf(this.#whole);
-    this.#hooks.wakeAt(this.#whole, this.#closedUntil);
+    if (this.#hooks.time().now >= this.#closedUntil) return this.#capacityOf(this.#groupLimiter);
+    this.#hooks.wakeAt(this.#groupLimiter, this.#closedUntil);
     return 0;
   }
 
@@ -103,7 +109,7 @@ export class GroupLimiter {
    */
   nextStartAt(): number | undefined {
     const { now, wall } = this.#hooks.time();
-    const opensAt = Math.max(this.#closedUntil, this.#whole.rateOpensAt(now));
+    const opensAt = Math.max(this.#closedUntil, this.#groupLimiter.rateOpensAt(now));
     return opensAt > now ? Math.ceil(wall + opensAt - now) : undefined;
   }
 
@@ -113,7 +119,7 @@ export class GroupLimiter {
    */
   admits(key: string | undefined): boolean {
     if (key === undefined || this.#tag === undefined) return true;
-    if (!this.#isPostponed(key) && this.#capacityOf(this.#gate(key)) > 0) return true;
+    if (!this.#isPostponed(key) && this.#capacityOf(this.#limiterOfKey(key)) > 0) return true;
     this.ready.delete(key);
     return false;
   }
@@ -121,25 +127,25 @@ export class GroupLimiter {
   /** Counts the start of an event with this key. */
   begin(key: string | undefined): void {
     const { now } = this.#hooks.time();
-    this.#whole.begin(now);
+    this.#groupLimiter.begin(now);
     if (key === undefined) return;
-    this.#gate(key).begin(now);
+    this.#limiterOfKey(key).begin(now);
     this.#changed(key);
   }
 
   /** Refunds a recent start whose event never reached a consumer. */
   refund(key: string | undefined): void {
-    this.#whole.refund();
+    this.#groupLimiter.refund();
     if (key === undefined) return;
-    this.#gate(key).refund();
+    this.#limiterOfKey(key).refund();
     this.#changed(key);
     this.recheckKey(key);
   }
 
   /** Resets the counts of running events, so that adopt() can count them again. */
   resetRunningCounts(): void {
-    this.#whole.inProgress = 0;
-    for (const gate of this.#gates.values()) gate.inProgress = 0;
+    this.#groupLimiter.inProgress = 0;
+    for (const gate of this.#keyLimiters.values()) gate.inProgress = 0;
   }
 
   /**
@@ -152,13 +158,13 @@ export class GroupLimiter {
   }
 
   adoptKey(key: string | undefined): void {
-    this.#whole.inProgress++;
-    if (key !== undefined) this.#gate(key).inProgress++;
+    this.#groupLimiter.inProgress++;
+    if (key !== undefined) this.#limiterOfKey(key).inProgress++;
   }
 
   end(key: string | undefined): void {
-    this.#whole.end();
-    if (key !== undefined) this.#gate(key).end();
+    this.#groupLimiter.end();
+    if (key !== undefined) this.#limiterOfKey(key).end();
   }
 
   /** Updates whether the key is ready, after its parked events or its capacity changed. */
@@ -178,9 +184,9 @@ export class GroupLimiter {
   /** Stores the recent starts of the group and of the keys that changed. */
   store(tx: Transaction, prefix: Key): void {
     const time = this.#hooks.time();
-    this.#whole.store(tx, prefix, time);
+    this.#groupLimiter.store(tx, prefix, time);
     for (const key of this.#unstored) {
-      const gate = this.#gates.get(key);
+      const gate = this.#keyLimiters.get(key);
       const row = prefix + encodeKeyText(key);
       if (gate === undefined) tx.delete(row);
       else gate.store(tx, row, time);
@@ -193,12 +199,14 @@ export class GroupLimiter {
     const time = this.#hooks.time();
     const stale: Key[] = [];
     for (const rate of [this.#limits.rate, this.#limits.perKey?.rate]) {
-      if (rate === undefined || isRatePersisted(rate)) continue;
+      if (rate === undefined || isRateLimitUsagePersisted(rate)) continue;
       this.#closedUntil = Math.max(this.#closedUntil, time.now + rate.perMs);
     }
     for (const [row, value] of view.range(prefix, prefixEnd(prefix))) {
       const isWhole = row.length === prefix.length;
-      const gate = isWhole ? this.#whole : this.#gate(readKeyText(row, prefix.length).text);
+      const gate = isWhole
+        ? this.#groupLimiter
+        : this.#limiterOfKey(readKeyText(row, prefix.length).text);
       gate.restore(value, time);
       if (gate.isIdle(time.now)) stale.push(row);
     }
@@ -210,39 +218,41 @@ export class GroupLimiter {
     if (until === undefined) return false;
     const { now, wall } = this.#hooks.time();
     if (until <= wall) return false;
-    this.#hooks.wakeAt(this.#gate(key), now + until - wall);
+    this.#hooks.wakeAt(this.#limiterOfKey(key), now + until - wall);
     return true;
   }
 
-  #capacityOf(gate: StartLimiter): number {
+  #capacityOf(gate: ConcurrencyAndRateLimiter): number {
     const { now } = this.#hooks.time();
-    const room = gate.capacity(now);
-    const opensAt = room > 0 ? Number.POSITIVE_INFINITY : gate.opensAt(now);
+    const available = gate.capacity(now);
+    const opensAt = available > 0 ? Number.POSITIVE_INFINITY : gate.opensAt(now);
     if (opensAt < Number.POSITIVE_INFINITY) this.#hooks.wakeAt(gate, opensAt);
-    return room;
+    return available;
   }
 
-  #gate(key: string): StartLimiter {
-    let gate = this.#gates.get(key);
+  #limiterOfKey(key: string): ConcurrencyAndRateLimiter {
+    let gate = this.#keyLimiters.get(key);
     if (gate !== undefined) return gate;
-    if (this.#gates.size >= this.#gatesMax) this.#sweep();
-    gate = new StartLimiter(limitsPerKey(this.#limits), () => this.recheckKey(key));
-    this.#gates.set(key, gate);
+    if (this.#keyLimiters.size >= this.#keyLimitersMax) this.#sweep();
+    gate = new ConcurrencyAndRateLimiter(effectivePerKeyLimits(this.#limits), () =>
+      this.recheckKey(key),
+    );
+    this.#keyLimiters.set(key, gate);
     return gate;
   }
 
   #changed(key: string): void {
-    if (isRatePersisted(this.#limits.perKey?.rate)) this.#unstored.add(key);
+    if (isRateLimitUsagePersisted(this.#limits.perKey?.rate)) this.#unstored.add(key);
   }
 
   #sweep(): void {
     const { now } = this.#hooks.time();
-    for (const [key, gate] of this.#gates) {
+    for (const [key, gate] of this.#keyLimiters) {
       if (!gate.isIdle(now)) continue;
-      this.#gates.delete(key);
+      this.#keyLimiters.delete(key);
       this.#changed(key);
     }
-    this.#gatesMax = Math.max(SWEEP_GATES_MIN, 2 * this.#gates.size);
+    this.#keyLimitersMax = Math.max(SWEEP_GATES_MIN, 2 * this.#keyLimiters.size);
   }
 }
 

@@ -9,18 +9,18 @@ import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import { PARK_BATCH_BYTES_MAX, PARK_BATCH_EVENTS_MAX } from "./delivery-batch-builder.ts";
-import type { DeliverySelection } from "./delivery-batch-builder.ts";
+import type { EventsToDeliverOrPark } from "./delivery-batch-builder.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DequeuedRetry, DequeuedEventRange } from "./group.ts";
-import type { KeyOrderIndex } from "./key-order.ts";
-import { rankPrecedes } from "./rank-heap.ts";
-import type { EventRank } from "./rank-heap.ts";
-import { readRetry } from "./retry-queue.ts";
+import type { PerKeyEventOrderIndex } from "./key-order.ts";
+import { eventSortsBefore } from "./rank-heap.ts";
+import type { EventSortKey } from "./rank-heap.ts";
+import { readRetryRow } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 
 export interface OrderedDeliveryBuilderOptions {
   readonly shard: Shard;
-  readonly order: KeyOrderIndex;
+  readonly order: PerKeyEventOrderIndex;
   /** `all` lists the group's partitions, and `own` the partitions that the member consumes. */
   readonly all: readonly GroupPartition[];
   readonly own: readonly GroupPartition[];
@@ -28,11 +28,11 @@ export interface OrderedDeliveryBuilderOptions {
   readonly now: number;
 }
 
-interface Queued extends EventRank {
+interface Queued extends EventSortKey {
   readonly at: GroupPartition;
 }
 
-export class OrderedDeliveryBuilder implements DeliverySelection {
+export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
   readonly events: LocatedEventBytes[] = [];
   readonly spans: DequeuedEventRange[] = [];
   readonly retries: DequeuedRetry[] = [];
@@ -46,8 +46,8 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
   awaited: GroupPartition | undefined;
   readonly #sources: OrderedDeliveryBuilderOptions;
   /**
-   * The keys of the events that were selected for parking, which `KeyOrderIndex` does not know
-   * about yet.
+   * The keys of the events that were selected for parking, which `PerKeyEventOrderIndex` does not
+   * know about yet.
    */
   readonly #parkedKeys = new Set<string | undefined>();
   #parkedBytes = 0;
@@ -72,7 +72,7 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
       if (parked !== undefined && !this.#mayFollowQueued(parked.event)) {
         if (this.hasParked || !this.isEmpty) return;
         const retry = parked.at.parked.takeRow(parked.event.row);
-        const failed = must(readRetry(this.#sources.shard.tip, retry), "Parked event has a row");
+        const failed = must(readRetryRow(this.#sources.shard.tip, retry), "Parked event has a row");
         this.#addRow({ at: parked.at, retry }, failed);
         return;
       }
@@ -97,7 +97,7 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
     for (const at of this.#sources.own) {
       const event = this.#sources.order.nextParked(at);
       if (event === undefined) continue;
-      if (next === undefined || rankPrecedes(event, next.event)) next = { at, event };
+      if (next === undefined || eventSortsBefore(event, next.event)) next = { at, event };
     }
     return next;
   }
@@ -108,7 +108,7 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
       const due = at.nextDue;
       if (due === Number.POSITIVE_INFINITY) continue;
       const queued = { at, due, partition: at.partition.number, offset: at.nextOffset };
-      if (next === undefined || rankPrecedes(queued, next)) next = queued;
+      if (next === undefined || eventSortsBefore(queued, next)) next = queued;
     }
     return next;
   }
@@ -116,17 +116,17 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
   /**
    * Returns whether an earlier event of the same key may be queued, for example after a restart.
    */
-  #mayFollowQueued(event: EventRank): boolean {
+  #mayFollowQueued(event: EventSortKey): boolean {
     if (this.#sources.all.some((at) => at.hasQueuedGap || at.isBehind)) return true;
     const queued = this.#nextQueued();
-    return queued !== undefined && rankPrecedes(queued, event);
+    return queued !== undefined && eventSortsBefore(queued, event);
   }
 
   #addRetries(at: GroupPartition): void {
     while (this.#hasCapacity) {
       const retry = at.retries.take();
       if (retry === undefined) return;
-      const failed = readRetry(this.#sources.shard.tip, retry);
+      const failed = readRetryRow(this.#sources.shard.tip, retry);
       if (failed === undefined) {
         retry.owner.settled(retry);
         continue;
@@ -168,7 +168,7 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
     return true;
   }
 
-  #admits(key: string | undefined, event: EventRank): boolean {
+  #admits(key: string | undefined, event: EventSortKey): boolean {
     if (key === undefined) return true;
     return !this.#parkedKeys.has(key) && this.#sources.order.admits(key, event);
   }
@@ -181,8 +181,8 @@ export class OrderedDeliveryBuilder implements DeliverySelection {
   #addRow(taken: DequeuedRetry, { event: bytes, createdAt, failures }: FailedEvent): void {
     this.attempt = failures + 1;
     this.retries.push(taken);
-    const place = { partition: taken.at.partition.number, offset: taken.retry.offset };
-    this.#begin({ bytes, ...place, createdAt }, this.#sources.order.limiter.keyOf(bytes));
+    const location = { partition: taken.at.partition.number, offset: taken.retry.offset };
+    this.#begin({ bytes, ...location, createdAt }, this.#sources.order.limiter.keyOf(bytes));
   }
 
   #begin(event: LocatedEventBytes, key: string | undefined): void {

@@ -8,7 +8,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { Group, DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import { encodePosition } from "../topics/position.ts";
-import { readRetry } from "./retry-queue.ts";
+import { readRetryRow } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 import { encodeFailedEvent } from "./retry.ts";
 
@@ -35,7 +35,7 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
         at.markSettled(tx, span);
       }
       for (const { at, retry } of retries) {
-        const waiting = readRetry(tx, retry);
+        const waiting = readRetryRow(tx, retry);
         if (waiting === undefined) continue;
         tx.delete(retry.key);
         tx.onApplied(() => retry.owner.settled(retry));

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
-import { ParkedQueue } from "./parked-queue.ts";
+import { ParkedEventQueue } from "./parked-queue.ts";
 import { encodeFailedEvent } from "./retry.ts";
 
 function newQueue() {
   const store = new RowStore();
-  const queue = new ParkedQueue(1, 2, 3);
+  const queue = new ParkedEventQueue(1, 2, 3);
   queue.reset(store);
   const put = (key: string, offset: number): string => {
     const row = queue.rowKey(key, offset);

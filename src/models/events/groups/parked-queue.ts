@@ -8,20 +8,20 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyText, encodeKeyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
-import type { RetryRef, RetryRowQueue } from "./retry-queue.ts";
+import type { RetryRowRef, RetryOrParkedQueue } from "./retry-queue.ts";
 import { parkedPrefix, prefixEnd } from "../topics/rows.ts";
-import type { WatchedGroup } from "./row-watcher.ts";
+import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
-export class ParkedQueue implements RetryRowQueue {
+export class ParkedEventQueue implements RetryOrParkedQueue {
   /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
-  group: WatchedGroup = {};
+  group: GroupWithRowWatcher = {};
   readonly #prefix: Key;
   readonly #end: Key;
   /** The number of undelivered events for each key. */
   readonly #waiting = new Map<string, number>();
   #rows = 0;
   /** The parked events that are currently delivered, by row key. */
-  readonly #out = new Map<Key, RetryRef>();
+  readonly #inFlight = new Map<Key, RetryRowRef>();
   /** The row key of each parked event, by offset. */
   readonly #rowsByOffset = new OffsetMap<Key>();
   /** The keys that may be below their limits, without duplicates. */
@@ -35,12 +35,12 @@ export class ParkedQueue implements RetryRowQueue {
 
   /** The number of parked events that are not currently delivered. */
   get waiting(): number {
-    return this.#rows - this.#out.size;
+    return this.#rows - this.#inFlight.size;
   }
 
   /** The number of parked events that are currently delivered. */
   get out(): number {
-    return this.#out.size;
+    return this.#inFlight.size;
   }
 
   /** The keys that have undelivered events. */
@@ -75,7 +75,7 @@ export class ParkedQueue implements RetryRowQueue {
   reset(view: ReadView): void {
     this.group.order?.invalidate();
     this.#waiting.clear();
-    this.#out.clear();
+    this.#inFlight.clear();
     this.#rowsByOffset.clear();
     this.#rows = 0;
     for (const [row] of view.range(this.#prefix, this.#end)) this.added(row);
@@ -86,11 +86,11 @@ export class ParkedQueue implements RetryRowQueue {
   }
 
   /** Takes the key's oldest undelivered event. */
-  take(view: ReadView, key: string): RetryRef | undefined {
+  take(view: ReadView, key: string): RetryRowRef | undefined {
     if (!this.#waiting.has(key)) return undefined;
     const prefix = this.#prefix + encodeKeyText(key);
     for (const [row] of view.range(prefix, prefixEnd(prefix))) {
-      if (!this.#out.has(row)) return this.takeRow(row);
+      if (!this.#inFlight.has(row)) return this.takeRow(row);
     }
     return undefined;
   }
@@ -100,12 +100,13 @@ export class ParkedQueue implements RetryRowQueue {
   }
 
   isOut(row: Key): boolean {
-    return this.#out.has(row);
+    return this.#inFlight.has(row);
   }
 
-  pick(view: ReadView, offset: number): RetryRef | undefined {
+  pick(view: ReadView, offset: number): RetryRowRef | undefined {
     const row = this.find(offset);
-    if (row === undefined || this.#out.has(row) || view.get(row) === undefined) return undefined;
+    if (row === undefined || this.#inFlight.has(row) || view.get(row) === undefined)
+      return undefined;
     return this.takeRow(row);
   }
 
@@ -127,27 +128,27 @@ export class ParkedQueue implements RetryRowQueue {
     this.group.order?.added(row, "parked");
   }
 
-  giveBack(retry: RetryRef): void {
-    this.#out.delete(retry.key);
+  giveBack(retry: RetryRowRef): void {
+    this.#inFlight.delete(retry.key);
     this.#count(retry.key, 1);
     if (this.group.order === undefined) this.markReady(this.#keyOf(retry.key));
     this.group.order?.returned(retry.key);
   }
 
-  settled(retry: RetryRef): void {
-    this.#out.delete(retry.key);
+  settled(retry: RetryRowRef): void {
+    this.#inFlight.delete(retry.key);
     this.#forgetRow(retry.key);
   }
 
   removed(row: Key): void {
-    if (!this.#out.delete(row)) this.#count(row, -1);
+    if (!this.#inFlight.delete(row)) this.#count(row, -1);
     this.#forgetRow(row);
   }
 
   /** Marks a row's event as delivered. The row must exist and must not be delivered already. */
-  takeRow(row: Key): RetryRef {
+  takeRow(row: Key): RetryRowRef {
     const retry = { key: row, offset: offsetOf(row), owner: this };
-    this.#out.set(row, retry);
+    this.#inFlight.set(row, retry);
     this.#count(row, -1);
     return retry;
   }

@@ -7,7 +7,7 @@ import {
   startOrdered,
 } from "../../../../test/support/ordered-group.ts";
 import { RowStore } from "../../../../test/support/row-store.ts";
-import { PostponedKeys } from "./postponed-keys.ts";
+import { PostponedKeyTracker } from "./postponed-keys.ts";
 
 const outcome = { ok: false, error: "", delayMs: 60_000, isPostponed: true, postponesKey: true };
 
@@ -41,7 +41,7 @@ test("an event is still delivered after a late postponement was refused", async 
 
 test("postpone() keeps the longer wait, and deletes expired rows", () => {
   const store = new RowStore();
-  const keys = new PostponedKeys(1, 2);
+  const keys = new PostponedKeyTracker(1, 2);
   for (const until of [900, 5]) store.run((tx) => keys.postpone(tx, "long", { now: 0, until }));
   for (let now = 0; now < 100; now++) {
     store.run((tx) => keys.postpone(tx, `k${now}`, { now, until: now + 1 }));

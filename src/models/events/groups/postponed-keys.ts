@@ -17,7 +17,7 @@ import {
 const SWEEP_ROWS_MIN = 64;
 const SWEEP_DELETES_MAX = 1000;
 
-export class PostponedKeys {
+export class PostponedKeyTracker {
   readonly #prefix: Key;
   readonly #times = new Map<string, number>();
   #sweepAt = SWEEP_ROWS_MIN;

@@ -1,16 +1,16 @@
 /** Defines the order of events in an ordered group, and a binary heap that uses this order. */
 
-export interface EventRank {
+export interface EventSortKey {
   readonly due: number;
   readonly partition: number;
   readonly offset: number;
 }
 
-export function rankPrecedes(a: EventRank, b: EventRank): boolean {
+export function eventSortsBefore(a: EventSortKey, b: EventSortKey): boolean {
   return (a.due - b.due || a.partition - b.partition || a.offset - b.offset) < 0;
 }
 
-export class RankHeap<Item extends EventRank> {
+export class EventOrderHeap<Item extends EventSortKey> {
   readonly #items: Item[] = [];
 
   get size(): number {
@@ -26,7 +26,7 @@ export class RankHeap<Item extends EventRank> {
     let index = items.length;
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      if (!rankPrecedes(item, items[parent] as Item)) break;
+      if (!eventSortsBefore(item, items[parent] as Item)) break;
       items[index] = items[parent] as Item;
       index = parent;
     }
@@ -40,8 +40,8 @@ export class RankHeap<Item extends EventRank> {
     let index = 0;
     for (let child = 1; child < items.length; child = 2 * index + 1) {
       const right = items[child + 1];
-      if (right !== undefined && rankPrecedes(right, items[child] as Item)) child++;
-      if (!rankPrecedes(items[child] as Item, last)) break;
+      if (right !== undefined && eventSortsBefore(right, items[child] as Item)) child++;
+      if (!eventSortsBefore(items[child] as Item, last)) break;
       items[index] = items[child] as Item;
       index = child;
     }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { RateWindow } from "./rate-window.ts";
+import { RateLimitWindow } from "./rate-window.ts";
 
 test("no more than `events` begin within any `perMs`, and not much fewer", () => {
   const steps = fc.array(fc.double({ min: 0, max: 300, noNaN: true }), { maxLength: 200 });
@@ -11,7 +11,7 @@ test("no more than `events` begin within any `perMs`, and not much fewer", () =>
   });
   fc.assert(
     fc.property(limits, steps, (limit, waits) => {
-      const window = new RateWindow(limit);
+      const window = new RateLimitWindow(limit);
       const begun: number[] = [];
       let now = 0;
       for (const wait of waits) {
@@ -36,11 +36,11 @@ test("no more than `events` begin within any `perMs`, and not much fewer", () =>
 
 test("restore() counts the starts from before a restart, for at most one period", () => {
   const limit = { events: 5, perMs: 60_000 };
-  const before = new RateWindow(limit);
+  const before = new RateLimitWindow(limit);
   for (let k = 0; k < 5; k++) before.begin(1000);
   const bytes = before.encode({ now: 2000, wall: 1_000_000 });
-  const restored = (wall: number): RateWindow => {
-    const window = new RateWindow(limit);
+  const restored = (wall: number): RateLimitWindow => {
+    const window = new RateLimitWindow(limit);
     window.restore(bytes, { now: 7, wall });
     return window;
   };

@@ -26,7 +26,7 @@ interface Entry {
   count: number;
 }
 
-export class RateWindow {
+export class RateLimitWindow {
   #limit: RateLimit;
   #entries: Entry[] = [];
   #count = 0;
@@ -55,13 +55,13 @@ export class RateWindow {
   /** Drops expired entries, and returns how many events may start at `now`. */
   capacity(now: number): number {
     const { events, perMs } = this.limit;
-    let gone = 0;
+    let expiredCount = 0;
     for (const { end, count } of this.#entries) {
       if (end + perMs > now) break;
       this.#count -= count;
-      gone++;
+      expiredCount++;
     }
-    if (gone > 0) this.#entries.splice(0, gone);
+    if (expiredCount > 0) this.#entries.splice(0, expiredCount);
     return events - this.#count;
   }
 
@@ -72,12 +72,12 @@ export class RateWindow {
 
   /** Returns the earliest time at which another event may start. */
   opensAt(now: number): number {
-    let room = this.capacity(now);
-    if (room > 0) return now;
+    let available = this.capacity(now);
+    if (available > 0) return now;
     // After the limit was lowered, several entries may have to expire first.
     for (const { end, count } of this.#entries) {
-      room += count;
-      if (room > 0) return end + this.limit.perMs;
+      available += count;
+      if (available > 0) return end + this.limit.perMs;
     }
     return now;
   }

@@ -44,8 +44,8 @@ const WIDTH_BITS = 0x3f;
 const HAS_OFFSETS = 0x40;
 const IS_OF_KEYS = 0x80;
 
-export function encodeResumeId(key: Buffer, place: ResumePosition): string {
-  const { partitions } = place;
+export function encodeResumeId(key: Buffer, resumePosition: ResumePosition): string {
+  const { partitions } = resumePosition;
   const sequences = partitions.map(({ sequence }) => sequence);
   const offsets = partitions.map(({ offsetMin }) => offsetMin);
   const offsetMin = offsets[0] ?? 0;
@@ -55,11 +55,11 @@ export function encodeResumeId(key: Buffer, place: ResumePosition): string {
   const end = SEQUENCES_AT + width * numbers.length;
   const bytes = Buffer.allocUnsafe(end + SIP_HASH_BYTES);
   bytes.writeUInt32LE(NO_TOPIC, 0);
-  bytes.writeUInt32LE(place.topicId, 4);
+  bytes.writeUInt32LE(resumePosition.topicId, 4);
   bytes.writeUIntLE(hasOffsets ? 0 : offsetMin, 8, 6);
-  bytes.writeUInt16LE(place.firstPartition, 14);
+  bytes.writeUInt16LE(resumePosition.firstPartition, 14);
   bytes.writeUInt16LE(partitions.length, 16);
-  const flags = (hasOffsets ? HAS_OFFSETS : 0) | (place.isOfKeys ? IS_OF_KEYS : 0);
+  const flags = (hasOffsets ? HAS_OFFSETS : 0) | (resumePosition.isOfKeys ? IS_OF_KEYS : 0);
   bytes.writeUInt8(width | flags, 18);
   for (const [k, number] of numbers.entries()) {
     bytes.writeUIntLE(number, SEQUENCES_AT + k * width, width);

@@ -8,7 +8,7 @@ import { OffsetMap } from "./offset-map.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
 import { prefixEnd, readRetryKey, retriesPrefix, retryKey } from "../topics/rows.ts";
-import type { WatchedGroup } from "./row-watcher.ts";
+import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
 /**
  * The limits on the number and size of retries that are read ahead. Only their keys stay in memory.
@@ -19,33 +19,33 @@ const QUEUED_BYTES_MAX = 4 * 1024 * 1024;
 const CLOCK_STEP_MS = 1000;
 
 /** A reference to the row of a failed or parked event. */
-export interface RetryRef {
+export interface RetryRowRef {
   readonly key: Key;
   readonly offset: number;
-  readonly owner: RetryRowQueue;
+  readonly owner: RetryOrParkedQueue;
 }
 
 /** Reads a retry's row. Returns undefined if the row no longer exists. */
-export function readRetry(view: ReadView, { key }: RetryRef): FailedEvent | undefined {
+export function readRetryRow(view: ReadView, { key }: RetryRowRef): FailedEvent | undefined {
   const value = view.get(key);
   return value === undefined ? undefined : decodeFailedEvent(value);
 }
 
 /** The common interface of the retry queue and the parked queue of one group and partition. */
-export interface RetryRowQueue {
+export interface RetryOrParkedQueue {
   /** Returns the row key of the event at `offset`, or undefined if it has no row. */
   find(offset: number): Key | undefined;
   /** Returns whether the row's event is currently delivered. */
   isOut(row: Key): boolean;
   /** Takes the event at `offset`. Returns undefined if it is not waiting here. */
-  pick(view: ReadView, offset: number): RetryRef | undefined;
+  pick(view: ReadView, offset: number): RetryRowRef | undefined;
   rows(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
-  giveBack(retry: RetryRef): void;
+  giveBack(retry: RetryRowRef): void;
   /**
    * Records that the row of a taken event was deleted, because the event got an outcome or was
    * parked.
    */
-  settled(retry: RetryRef): void;
+  settled(retry: RetryRowRef): void;
   /**
    * Records that a row was deleted although its event got no outcome. The event may still be in
    * progress.
@@ -53,20 +53,20 @@ export interface RetryRowQueue {
   removed(row: Key): void;
 }
 
-export class RetryQueue implements RetryRowQueue {
+export class RetryQueue implements RetryOrParkedQueue {
   /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
-  group: WatchedGroup = {};
+  group: GroupWithRowWatcher = {};
   readonly #prefix: Key;
   readonly #end: Key;
-  readonly #queue: RetryRef[] = [];
+  readonly #queue: RetryRowRef[] = [];
   /** The key of the last row that was read. */
   #read: Key;
   /** The retries that were read and have no outcome yet, by row key. */
-  readonly #held = new Map<Key, RetryRef>();
+  readonly #held = new Map<Key, RetryRowRef>();
   /** The time of each retry, by event offset. It is enough to reconstruct the row key. */
   readonly #times = new OffsetMap<number>();
   #rows = 0;
-  #out = 0;
+  #inFlight = 0;
   /** The time at which the next unread row is due, or Infinity if there is none. */
   nextAt = Number.POSITIVE_INFINITY;
 
@@ -78,12 +78,12 @@ export class RetryQueue implements RetryRowQueue {
 
   /** The number of retries that are not currently delivered. */
   get waiting(): number {
-    return this.#rows - this.#out;
+    return this.#rows - this.#inFlight;
   }
 
   /** The number of retries that are currently delivered. */
   get out(): number {
-    return this.#out;
+    return this.#inFlight;
   }
 
   /** Whether due retries are waiting to be taken. */
@@ -98,7 +98,7 @@ export class RetryQueue implements RetryRowQueue {
     this.#held.clear();
     this.#times.clear();
     this.#read = this.#prefix;
-    this.#out = 0;
+    this.#inFlight = 0;
     this.#rows = 0;
     for (const [key] of view.range(this.#prefix, this.#end)) this.added(key);
     this.nextAt = 0;
@@ -137,9 +137,9 @@ export class RetryQueue implements RetryRowQueue {
     return key;
   }
 
-  take(): RetryRef | undefined {
+  take(): RetryRowRef | undefined {
     const retry = this.#queue.shift();
-    if (retry !== undefined) this.#out++;
+    if (retry !== undefined) this.#inFlight++;
     return retry;
   }
 
@@ -161,19 +161,19 @@ export class RetryQueue implements RetryRowQueue {
   }
 
   /** Takes the retry of the event at `offset`, even if it is not due yet. */
-  pick(view: ReadView, offset: number): RetryRef | undefined {
+  pick(view: ReadView, offset: number): RetryRowRef | undefined {
     const key = this.find(offset);
     if (key === undefined || this.isOut(key)) return undefined;
     if (view.get(key) === undefined) return undefined;
-    this.#out++;
+    this.#inFlight++;
     const retry = this.#held.get(key);
     if (retry === undefined) return this.#hold(key, offset);
     this.#queue.splice(this.#queue.indexOf(retry), 1);
     return retry;
   }
 
-  giveBack(retry: RetryRef): void {
-    this.#out--;
+  giveBack(retry: RetryRowRef): void {
+    this.#inFlight--;
     if (retry.key <= this.#read) {
       this.#queue.unshift(retry);
       return;
@@ -184,12 +184,12 @@ export class RetryQueue implements RetryRowQueue {
     this.nextAt = Math.min(this.nextAt, readRetryKey(retry.key).retryAt);
   }
 
-  settled(retry: RetryRef): void {
+  settled(retry: RetryRowRef): void {
     this.group.order?.removed(retry.key);
     this.#held.delete(retry.key);
     if (this.find(retry.offset) === retry.key) this.#times.delete(retry.offset);
     this.#rows--;
-    this.#out--;
+    this.#inFlight--;
   }
 
   removed(key: Key): void {
@@ -200,10 +200,10 @@ export class RetryQueue implements RetryRowQueue {
       this.#rows--;
       return;
     }
-    const place = this.#queue.indexOf(retry);
-    if (place >= 0) {
-      this.#queue.splice(place, 1);
-      this.#out++;
+    const queueIndex = this.#queue.indexOf(retry);
+    if (queueIndex >= 0) {
+      this.#queue.splice(queueIndex, 1);
+      this.#inFlight++;
     }
     this.settled(retry);
   }
@@ -221,7 +221,7 @@ export class RetryQueue implements RetryRowQueue {
     return true;
   }
 
-  #hold(key: Key, offset: number): RetryRef {
+  #hold(key: Key, offset: number): RetryRowRef {
     const retry = { key, offset, owner: this };
     this.#held.set(key, retry);
     return retry;

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { decodeFailedEvent, encodeFailedEvent, ERROR_BYTES_MAX, STACK_BYTES_MAX } from "./retry.ts";
+import {
+  decodeFailedEvent,
+  encodeFailedEvent,
+  ERROR_MESSAGE_BYTES_MAX,
+  STACK_TRACE_BYTES_MAX,
+} from "./retry.ts";
 
 const u48 = fc.nat({ max: 2 ** 48 - 1 });
 const failed = fc
@@ -27,11 +32,11 @@ test("encodeFailedEvent() cuts a long error between two characters", () => {
   const event = Buffer.from("event");
   for (const character of ["x", "é", "€", "😀"]) {
     for (let shift = 0; shift < 4; shift++) {
-      const error = "-".repeat(shift) + character.repeat(ERROR_BYTES_MAX);
+      const error = "-".repeat(shift) + character.repeat(ERROR_MESSAGE_BYTES_MAX);
       const row = { due: 1, createdAt: 1, deadAt: 0, failures: 1, error, event };
       const decoded = decodeFailedEvent(encodeFailedEvent(row));
       const bytes = Buffer.byteLength(decoded.error);
-      assert.ok(bytes <= ERROR_BYTES_MAX && bytes > ERROR_BYTES_MAX - 4);
+      assert.ok(bytes <= ERROR_MESSAGE_BYTES_MAX && bytes > ERROR_MESSAGE_BYTES_MAX - 4);
       assert.ok(error.startsWith(decoded.error), character);
       assert.deepEqual(decoded.event, event);
     }
@@ -48,7 +53,7 @@ test("a stack is stored beside any error and event, and is cut if it is long", (
   const row = { due: 1, createdAt: 1, deadAt: 1, failures: 1, error: "e", event: Buffer.of(0, 1) };
   const stored = (stack: string) => decodeFailedEvent(encodeFailedEvent({ ...row, stack }));
   assert.deepEqual(stored("a\0b"), { ...row, stack: "a\uFFFDb" });
-  assert.equal(stored("€".repeat(1e5)).stack, "€".repeat(Math.floor(STACK_BYTES_MAX / 3)));
+  assert.equal(stored("€".repeat(1e5)).stack, "€".repeat(Math.floor(STACK_TRACE_BYTES_MAX / 3)));
   assert.deepEqual(stored(""), row);
 });
 

@@ -28,13 +28,13 @@ export interface FailedEvent {
 }
 
 /** The maximum size of a stored error message. Longer messages are truncated. */
-export const ERROR_BYTES_MAX = 4096;
+export const ERROR_MESSAGE_BYTES_MAX = 4096;
 /** The maximum size of a stored stack trace. Longer traces are truncated. */
-export const STACK_BYTES_MAX = 8192;
+export const STACK_TRACE_BYTES_MAX = 8192;
 const ERROR_AT = 27;
 
 export function encodeFailedEvent(failed: FailedEvent): Buffer {
-  const error = cutText(Buffer.from(failed.error, "utf8"), ERROR_BYTES_MAX);
+  const error = cutText(Buffer.from(failed.error, "utf8"), ERROR_MESSAGE_BYTES_MAX);
   const text = failed.stack ? withStack(error, failed.stack) : error;
   const bytes = Buffer.allocUnsafe(ERROR_AT + text.length + failed.event.length);
   bytes[0] = failed.stack ? 2 : 1;
@@ -49,8 +49,8 @@ export function encodeFailedEvent(failed: FailedEvent): Buffer {
 }
 
 function withStack(error: Buffer, stack: string): Buffer {
-  const start = stack.slice(0, STACK_BYTES_MAX + 1).replaceAll("\0", "\uFFFD");
-  return Buffer.concat([error, Buffer.of(0), cutText(Buffer.from(start), STACK_BYTES_MAX)]);
+  const start = stack.slice(0, STACK_TRACE_BYTES_MAX + 1).replaceAll("\0", "\uFFFD");
+  return Buffer.concat([error, Buffer.of(0), cutText(Buffer.from(start), STACK_TRACE_BYTES_MAX)]);
 }
 
 export function decodeFailedEvent(value: Uint8Array): FailedEvent {

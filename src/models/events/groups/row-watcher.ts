@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 
 export type EventRowKind = "retry" | "parked" | "dead";
 
-export interface RowWatcher {
+export interface EventRowWatcher {
   /** Called after the row was written, which may not be durable yet. */
   added(row: Key, kind: EventRowKind): void;
   removed(row: Key): void;
@@ -17,6 +17,6 @@ export interface RowWatcher {
 }
 
 /** The part of a group that its queues use. Only an ordered group has a watcher. */
-export interface WatchedGroup {
-  readonly order?: RowWatcher | undefined;
+export interface GroupWithRowWatcher {
+  readonly order?: EventRowWatcher | undefined;
 }

@@ -4,12 +4,13 @@ import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import type { Delivery } from "./group.ts";
-import { SentEvent } from "./sent-event.ts";
+import { LazyDeliveredEvent } from "./sent-event.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 
 /** Reads the current contents of a delivery's events. */
 function payloads({ events }: Delivery): string[] {
-  for (const event of events) assert.ok(event instanceof SentEvent, "Its bytes are not kept");
+  for (const event of events)
+    assert.ok(event instanceof LazyDeliveredEvent, "Its bytes are not kept");
   return events.map((event) => Buffer.from(decodeEvent(event).payload).toString());
 }
 

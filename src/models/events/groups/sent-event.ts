@@ -5,7 +5,7 @@
  */
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
-export class SentEvent implements LocatedEventBytes {
+export class LazyDeliveredEvent implements LocatedEventBytes {
   readonly partition: number;
   readonly offset: number;
   readonly createdAt: number;

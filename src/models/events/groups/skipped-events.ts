@@ -11,7 +11,7 @@ import { skippedEventsPrefix, prefixEnd, readSkippedEventOffset } from "../topic
 
 const nothing = Buffer.alloc(1);
 
-export class SkippedEvents {
+export class EventOffsetsToSkip {
   readonly #prefix: Key;
   readonly #offsets = new Set<number>();
 

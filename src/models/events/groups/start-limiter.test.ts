@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { StartLimiter, isRatePersisted } from "./start-limiter.ts";
+import { ConcurrencyAndRateLimiter, isRateLimitUsagePersisted } from "./start-limiter.ts";
 
-test("end() frees a slot of a StartLimiter, and only refund() frees a start", () => {
-  const gate = new StartLimiter({ concurrency: 1, rate: { events: 1, perMs: 60_000 } }, () => {});
+test("end() frees a slot of a ConcurrencyAndRateLimiter, and only refund() frees a start", () => {
+  const gate = new ConcurrencyAndRateLimiter(
+    { concurrency: 1, rate: { events: 1, perMs: 60_000 } },
+    () => {},
+  );
   gate.begin(0);
   assert.equal(gate.opensAt(0), Number.POSITIVE_INFINITY);
   gate.end();
@@ -12,7 +15,7 @@ test("end() frees a slot of a StartLimiter, and only refund() frees a start", ()
   assert.deepEqual([gate.capacity(0), gate.isIdle(0)], [1, true]);
 });
 
-test("isRatePersisted() is true for periods of more than a second", () => {
+test("isRateLimitUsagePersisted() is true for periods of more than a second", () => {
   const rates = [undefined, { events: 1, perMs: 1000 }, { events: 1, perMs: 1001 }];
-  assert.deepEqual(rates.map(isRatePersisted), [false, false, true]);
+  assert.deepEqual(rates.map(isRateLimitUsagePersisted), [false, false, true]);
 });

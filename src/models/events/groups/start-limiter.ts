@@ -5,7 +5,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import type { ConcurrencyAndRateLimits, RateLimit } from "./group-limits.ts";
-import { RateWindow } from "./rate-window.ts";
+import { RateLimitWindow } from "./rate-window.ts";
 import type { ClockReading } from "./rate-window.ts";
 
 /**
@@ -15,13 +15,13 @@ import type { ClockReading } from "./rate-window.ts";
 const UNSTORED_MS_MAX = 1000;
 
 /** Returns whether the starts that count toward this rate are stored on disk. */
-export function isRatePersisted(rate: RateLimit | undefined): boolean {
+export function isRateLimitUsagePersisted(rate: RateLimit | undefined): boolean {
   return rate !== undefined && rate.perMs > UNSTORED_MS_MAX;
 }
 
-export class StartLimiter implements AlarmTarget {
+export class ConcurrencyAndRateLimiter implements AlarmTarget {
   inProgress = 0;
-  #window: RateWindow | undefined;
+  #window: RateLimitWindow | undefined;
   #concurrency: number;
   readonly #onOpen: () => void;
   #isChanged = false;
@@ -29,7 +29,7 @@ export class StartLimiter implements AlarmTarget {
   /** `onOpen` is called when the limits may allow an event to start again. */
   constructor({ concurrency, rate }: ConcurrencyAndRateLimits, onOpen: () => void) {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
-    this.#window = rate === undefined ? undefined : new RateWindow(rate);
+    this.#window = rate === undefined ? undefined : new RateLimitWindow(rate);
     this.#onOpen = onOpen;
   }
 
@@ -37,7 +37,7 @@ export class StartLimiter implements AlarmTarget {
   change({ concurrency, rate }: ConcurrencyAndRateLimits, now: number): void {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     if (rate === undefined) this.#window = undefined;
-    else if (this.#window === undefined) this.#window = new RateWindow(rate);
+    else if (this.#window === undefined) this.#window = new RateLimitWindow(rate);
     else this.#window.change(rate, now);
   }
 
@@ -91,7 +91,8 @@ export class StartLimiter implements AlarmTarget {
    */
   store(tx: Transaction, row: Key, time: ClockReading): void {
     const window = this.#window;
-    if (!this.#isChanged || window === undefined || !isRatePersisted(window.limit)) return;
+    if (!this.#isChanged || window === undefined || !isRateLimitUsagePersisted(window.limit))
+      return;
     tx.put(row, window.encode(time));
     this.#isChanged = false;
     tx.onUndone(() => {

@@ -3,7 +3,7 @@
  * fixed texts distinguish such dead letters from events that a consumer rejected. Only an
  * unanswered attempt can still be acknowledged late.
  */
-export const noResponseErrors = {
+export const noResponseErrorMessages = {
   gone: "Connection of the consumer ended before it answered",
   notBack: "Consumer did not come back",
   tooLate: (ackTimeoutMs: number): string => `${late} ${ackTimeoutMs} ms`,
@@ -14,7 +14,9 @@ const late = "Not acknowledged within";
 /** Returns whether the error means that the consumer never responded to the attempt. */
 export function isNoResponseError(error: string): boolean {
   return (
-    error === noResponseErrors.gone || error === noResponseErrors.notBack || error.startsWith(late)
+    error === noResponseErrorMessages.gone ||
+    error === noResponseErrorMessages.notBack ||
+    error.startsWith(late)
   );
 }
 

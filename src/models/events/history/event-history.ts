@@ -7,20 +7,24 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery, DequeuedEventRange } from "../groups/group.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
-import type { AttemptNote, EventWithNote, HistoryRecorder } from "../topics/note.ts";
-import { HistoryRows } from "./note-rows.ts";
-import { RecentAcks } from "./recent-acks.ts";
-import { TopicWatchers } from "./topic-watchers.ts";
+import type {
+  AttemptHistoryEntry,
+  EventWithHistoryEntry,
+  HistoryRecorder,
+} from "../topics/note.ts";
+import { EventHistoryStore } from "./note-rows.ts";
+import { RecentAckBuffer } from "./recent-acks.ts";
+import { TopicWatcherRegistry } from "./topic-watchers.ts";
 
 /** The maximum number of notes stored within WINDOW_MS, across all topics. */
-const WINDOW_NOTES_MAX = 1000;
+const WINDOW_ENTRIES_MAX = 1000;
 const WINDOW_MS = 200;
 const ERROR_CHARACTERS_MAX = 300;
 
 export class EventHistory implements HistoryRecorder {
-  readonly rows = new HistoryRows();
-  readonly recentAcks = new RecentAcks();
-  readonly watchers: TopicWatchers;
+  readonly rows = new EventHistoryStore();
+  readonly recentAcks = new RecentAckBuffer();
+  readonly watchers: TopicWatcherRegistry;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #onStored: () => void;
@@ -31,11 +35,11 @@ export class EventHistory implements HistoryRecorder {
     this.#onStored = onStored;
     this.#shard = shard;
     this.#clock = clock;
-    this.watchers = new TopicWatchers(shard, clock);
+    this.watchers = new TopicWatcherRegistry(shard, clock);
   }
 
-  note(tx: Transaction, { topic, event, note }: EventWithNote): void {
-    const isKept = this.#shard.cause === undefined && this.#takeNoteBudget();
+  note(tx: Transaction, { topic, event, note }: EventWithHistoryEntry): void {
+    const isKept = this.#shard.cause === undefined && this.#consumeEntryBudget();
     const isWatched = this.watchers.has(topic);
     if (!isKept && !isWatched) return;
     const id = eventIdOf(event);
@@ -72,7 +76,7 @@ export class EventHistory implements HistoryRecorder {
   }
 
   /** Returns the history note for a delivery that is ending. */
-  attemptOf(delivery: Delivery, kind: AttemptNote["kind"]): AttemptNote {
+  attemptOf(delivery: Delivery, kind: AttemptHistoryEntry["kind"]): AttemptHistoryEntry {
     const { group, attempt, member } = delivery;
     const startedAt = this.#startOf(delivery);
     return { kind, group: group.name, attempt, startedAt, member: member?.id };
@@ -80,17 +84,17 @@ export class EventHistory implements HistoryRecorder {
 
   #startOf({ startedAt }: Delivery): number | undefined {
     const clock = this.#clock;
-    return startedAt === undefined ? undefined : wallTimeOf(startedAt, clock);
+    return startedAt === undefined ? undefined : monotonicToWallTime(startedAt, clock);
   }
 
-  #takeNoteBudget(): boolean {
+  #consumeEntryBudget(): boolean {
     const now = this.#clock.monotonic();
     if (now >= this.#window.from + WINDOW_MS) this.#window = { from: now, notes: 0 };
-    return this.#window.notes++ < WINDOW_NOTES_MAX;
+    return this.#window.notes++ < WINDOW_ENTRIES_MAX;
   }
 }
 
 /** Converts a monotonic time to Unix milliseconds. */
-export function wallTimeOf(monotonic: number, clock: Clock): number {
+export function monotonicToWallTime(monotonic: number, clock: Clock): number {
   return Math.round(clock.now() - (clock.monotonic() - monotonic));
 }

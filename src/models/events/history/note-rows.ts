@@ -16,7 +16,7 @@ import {
   prefixEnd,
   decodeJsonRowValue,
 } from "../topics/rows.ts";
-import type { HistoryNote, TimedHistoryNote } from "../topics/note.ts";
+import type { EventHistoryEntry, TimedEventHistoryEntry } from "../topics/note.ts";
 
 const DAY_MS = 86_400_000;
 /**
@@ -24,7 +24,7 @@ const DAY_MS = 86_400_000;
  * last note is a week old.
  */
 const GENERATION_KEPT_MS = 8 * DAY_MS;
-const GENERATION_NOTES_MAX = 50_000;
+const GENERATION_ENTRIES_MAX = 50_000;
 const GENERATIONS_MAX = 8;
 /** The maximum encoded id length. Earlier versions accepted ids that are too long for a row key. */
 const ID_KEY_LENGTH_MAX = 1024;
@@ -39,7 +39,7 @@ interface TopicIdentity {
   readonly id: number;
 }
 
-export class HistoryRows {
+export class EventHistoryStore {
   readonly #newest = new WeakMap<TopicIdentity, NewestGeneration>();
   /** The last note's time and counter. The counter orders the notes within one millisecond. */
   #last = { time: 0, number: 0 };
@@ -47,7 +47,7 @@ export class HistoryRows {
   put(
     tx: Transaction,
     topic: TopicIdentity,
-    { id, note }: { id: string; note: HistoryNote },
+    { id, note }: { id: string; note: EventHistoryEntry },
   ): void {
     const idKey = encodeKeyText(id);
     if (idKey.length > ID_KEY_LENGTH_MAX) return;
@@ -68,15 +68,15 @@ export class HistoryRows {
     view: ReadView,
     topic: TopicIdentity,
     { id, limit }: { id: string; limit: number },
-  ): TimedHistoryNote[] {
-    const notes: TimedHistoryNote[] = [];
+  ): TimedEventHistoryEntry[] {
+    const notes: TimedEventHistoryEntry[] = [];
     for (const begunAt of generationsOf(view, topic).toReversed()) {
       const prefix = topicHistoryNotesPrefix(topic.id) + encodeKeyU48(begunAt) + encodeKeyText(id);
       const newest = { reverse: true, limit: limit - notes.length };
       for (const [key, value] of view.range(prefix, prefixEnd(prefix), newest)) {
         notes.push({
           time: readKeyU48(key, prefix.length),
-          ...decodeJsonRowValue<HistoryNote>(value),
+          ...decodeJsonRowValue<EventHistoryEntry>(value),
         });
       }
       if (notes.length >= limit) break;
@@ -99,7 +99,7 @@ export class HistoryRows {
     let newest = this.#newest.get(topic);
     if (newest === undefined) {
       newest = { begunAt: generationsOf(tx, topic).at(-1) ?? tx.now, notes: 0 };
-    } else if (newest.notes < GENERATION_NOTES_MAX && tx.now < newest.begunAt + DAY_MS) {
+    } else if (newest.notes < GENERATION_ENTRIES_MAX && tx.now < newest.begunAt + DAY_MS) {
       return newest;
     }
     if (newest.notes > 0 || tx.now >= newest.begunAt + DAY_MS) {

@@ -3,7 +3,7 @@
  * events end this way, and a history row for each would cost more than its delivery.
  */
 import type { Group } from "../groups/group.ts";
-import type { TimedHistoryNote } from "../topics/note.ts";
+import type { TimedEventHistoryEntry } from "../topics/note.ts";
 
 /**
  * The capacity of the ring buffer. Each entry is a range of events that were acknowledged together.
@@ -24,7 +24,7 @@ export interface AcknowledgedRange {
   readonly member: string | undefined;
 }
 
-export class RecentAcks {
+export class RecentAckBuffer {
   /** The ring buffer. The operating system commits its memory only as it is written. */
   #numbers: Float64Array | undefined;
   readonly #members: (string | undefined)[] = [];
@@ -44,7 +44,10 @@ export class RecentAcks {
   }
 
   /** Returns the group's latest acknowledgement of the event, if it is still in the buffer. */
-  find(group: Group, event: { partition: number; offset: number }): TimedHistoryNote | undefined {
+  find(
+    group: Group,
+    event: { partition: number; offset: number },
+  ): TimedEventHistoryEntry | undefined {
     const numbers = this.#numbers;
     if (numbers === undefined) return undefined;
     const oldest = Math.max(0, this.#count - RING_SPANS);

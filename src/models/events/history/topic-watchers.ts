@@ -6,22 +6,25 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition, PartitionTopic } from "../topics/partition.ts";
-import type { TimedHistoryNote } from "../topics/note.ts";
+import type { TimedEventHistoryEntry } from "../topics/note.ts";
 
 /** The maximum number of notices per second for one topic. */
 const SECOND_NOTICES_MAX = 500;
 
-type Happening = TimedHistoryNote | { readonly kind: "fired"; readonly time: number };
+type EventActivity = TimedEventHistoryEntry | { readonly kind: "fired"; readonly time: number };
 
 /** A notification about one event. `skipped` is the number of notices dropped just before it. */
-export type WatchNotice = Happening & { readonly id: string; readonly skipped?: number };
+export type EventActivityNotice = EventActivity & {
+  readonly id: string;
+  readonly skipped?: number;
+};
 
 export interface EventWatcher {
   /** Receives a notice. It must not throw. */
-  notice(notice: WatchNotice): void;
+  notice(notice: EventActivityNotice): void;
   /** Called when the topic is deleted or the database closes. */
   ended(): void;
 }
@@ -34,7 +37,7 @@ interface WatchedTopic {
   skipped: number;
 }
 
-export class TopicWatchers {
+export class TopicWatcherRegistry {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #topics = new Map<PartitionTopic, WatchedTopic>();
@@ -72,17 +75,21 @@ export class TopicWatchers {
     }
   }
 
-  notify(topic: PartitionTopic, notice: WatchNotice): void {
+  notify(topic: PartitionTopic, notice: EventActivityNotice): void {
     const watched = this.#topics.get(topic);
-    if (watched !== undefined && this.#take(watched, 1) === 1) send(watched, notice);
+    if (watched !== undefined && this.#consumeNoticeBudget(watched, 1) === 1) send(watched, notice);
   }
 
   /** Sends the same notice for each event of the span, as far as the rate limit allows. */
-  notifySpan(partition: Partition, span: { offset: number; count: number }, what: Happening): void {
+  notifySpan(
+    partition: Partition,
+    span: { offset: number; count: number },
+    what: EventActivity,
+  ): void {
     const watched = this.#topics.get(partition.topic);
     if (watched === undefined) return;
     const skipped = watched.skipped;
-    const count = this.#take(watched, span.count);
+    const count = this.#consumeNoticeBudget(watched, span.count);
     const skippedAfter = watched.skipped - skipped;
     watched.skipped = skipped;
     for (const id of this.#idsOf(partition, { offset: span.offset, count })) {
@@ -93,7 +100,7 @@ export class TopicWatchers {
 
   #idsOf(partition: Partition, { offset, count }: { offset: number; count: number }): string[] {
     const ids: string[] = [];
-    let block: Block | undefined;
+    let block: EventBlock | undefined;
     try {
       for (let at = offset; at < offset + count; at++) {
         if (block === undefined || at >= block.endOffset) {
@@ -110,7 +117,7 @@ export class TopicWatchers {
   }
 
   /** Returns how many of `count` notices may be sent now, and counts the rest as skipped. */
-  #take(watched: WatchedTopic, count: number): number {
+  #consumeNoticeBudget(watched: WatchedTopic, count: number): number {
     const now = this.#clock.monotonic();
     if (now >= watched.secondFrom + 1000) {
       watched.secondFrom = now;
@@ -123,9 +130,9 @@ export class TopicWatchers {
   }
 }
 
-function send(watched: WatchedTopic, notice: WatchNotice): void {
+function send(watched: WatchedTopic, notice: EventActivityNotice): void {
   const { skipped } = watched;
   watched.skipped = 0;
-  const told = skipped === 0 ? notice : { ...notice, skipped };
-  for (const watcher of watched.watchers) watcher.notice(told);
+  const outgoing = skipped === 0 ? notice : { ...notice, skipped };
+  for (const watcher of watched.watchers) watcher.notice(outgoing);
 }

@@ -169,7 +169,7 @@ export class EventEncoder {
 /**
  * Returns the event with an absolute `at`, computed from its delay and `now` (Unix ms) if needed.
  */
-export function withAbsoluteTime(
+export function withAbsoluteDueTime(
   event: EventFields | DelayedEventFields,
   now: number,
 ): EventFields {

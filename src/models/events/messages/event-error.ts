@@ -26,7 +26,7 @@ export const eventErrorNumber = {
 } as const;
 
 /** The maximum length of an event id, in characters. */
-export const ID_CHARACTERS_MAX = 128;
+export const EVENT_ID_CHARACTERS_MAX = 128;
 /** The maximum length of a topic name, in characters. */
 export const TOPIC_CHARACTERS_MAX = 255;
 /** Priorities range from -PRIORITY_MAX to PRIORITY_MAX. */
@@ -38,7 +38,7 @@ export const META_BYTES_MAX = 64 * 1024;
 const messages: readonly string[] = [
   "",
   "message_id is required",
-  `message_id exceeds ${ID_CHARACTERS_MAX} characters`,
+  `message_id exceeds ${EVENT_ID_CHARACTERS_MAX} characters`,
   "schedule_ts is required",
   "schedule_ts must be Unix milliseconds before the year 10889 (are these micro- or nanoseconds?)",
   "payload is required",

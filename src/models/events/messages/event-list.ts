@@ -14,10 +14,10 @@
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { KEY_U48_MAX } from "../../../base/key.ts";
-import { EventEncoder, withAbsoluteTime } from "./event-encoder.ts";
+import { EventEncoder, withAbsoluteDueTime } from "./event-encoder.ts";
 import type { DelayedEventFields, EventFields } from "./event-encoder.ts";
 import {
-  ID_CHARACTERS_MAX,
+  EVENT_ID_CHARACTERS_MAX,
   META_BYTES_MAX,
   PAYLOAD_BYTES_MAX,
   PRIORITY_MAX,
@@ -27,7 +27,7 @@ import {
   eventErrorMessage,
 } from "./event-error.ts";
 import { invalidEventError } from "./event-refusal.ts";
-import { FieldReader } from "./field-reader.ts";
+import { ProtobufFieldReader } from "./field-reader.ts";
 import { looksLikeSeconds } from "./time-in-seconds.ts";
 
 /** The maximum number of events in one request. */
@@ -84,8 +84,8 @@ export class EventList {
   error = new Uint8Array(128);
 
   readonly #encoder = new EventEncoder();
-  readonly #reader = new FieldReader();
-  readonly #metaReader = new FieldReader();
+  readonly #reader = new ProtobufFieldReader();
+  readonly #metaReader = new ProtobufFieldReader();
   /**
    * Whether the bytes came from a client and need UTF-8 validation, unlike those of encodeAll().
    */
@@ -106,7 +106,7 @@ export class EventList {
    */
   scanBatch(bytes: Uint8Array): void {
     this.#reset(asBuffer(bytes), true);
-    const reader = new FieldReader().over(this.bytes, 0, this.bytes.length);
+    const reader = new ProtobufFieldReader().over(this.bytes, 0, this.bytes.length);
     while (reader.next()) {
       if (reader.field === 1 && reader.wireType === 2) this.#scanEvent(reader.start, reader.end);
       else if (reader.field === 2 && reader.wireType === 0) {
@@ -135,7 +135,7 @@ export class EventList {
     for (const event of events) {
       const start = this.#encoder.length;
       try {
-        this.#encoder.add(withAbsoluteTime(event, now));
+        this.#encoder.add(withAbsoluteDueTime(event, now));
       } catch (thrown) {
         this.#encoder.length = start;
         this.#setMalformed(this.#add(start, start), thrown);
@@ -280,7 +280,7 @@ export class EventList {
     if (topicEnd === topicStart) return eventErrorNumber.topicMissing;
     if (payload > PAYLOAD_BYTES_MAX) return eventErrorNumber.payloadTooLarge;
     if (at > KEY_U48_MAX) return eventErrorNumber.atTooFar;
-    if (this.#isLonger(idStart, idEnd, ID_CHARACTERS_MAX)) return eventErrorNumber.idTooLong;
+    if (this.#isLonger(idStart, idEnd, EVENT_ID_CHARACTERS_MAX)) return eventErrorNumber.idTooLong;
     if (this.#isLonger(topicStart, topicEnd, TOPIC_CHARACTERS_MAX))
       return eventErrorNumber.topicTooLong;
     const size = (this.end[i] as number) - (this.start[i] as number);

@@ -6,7 +6,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { stringifyIfNumber } from "../../../base/number-text.ts";
 import type { DelayedEventFields, EventFields } from "./event-encoder.ts";
 import {
-  ID_CHARACTERS_MAX,
+  EVENT_ID_CHARACTERS_MAX,
   META_BYTES_MAX,
   PAYLOAD_BYTES_MAX,
   PRIORITY_MAX,
@@ -15,7 +15,7 @@ import {
   eventErrorCode,
   eventErrorMessage,
 } from "./event-error.ts";
-import { expectedMillisecondsText } from "./time-in-seconds.ts";
+import { secondsInsteadOfMsHint } from "./time-in-seconds.ts";
 
 interface Rule {
   readonly field: keyof EventFields;
@@ -28,7 +28,7 @@ interface Rule {
 const idLength: Rule = {
   field: "id",
   verb: "have",
-  expected: `1 to ${ID_CHARACTERS_MAX} characters`,
+  expected: `1 to ${EVENT_ID_CHARACTERS_MAX} characters`,
   got: ({ id }) => id.length,
 };
 const topicLength: Rule = {
@@ -58,7 +58,7 @@ const rules: Readonly<Record<number, Rule>> = {
   [eventErrorNumber.atInSeconds]: {
     field: "at",
     verb: "be",
-    expected: expectedMillisecondsText,
+    expected: secondsInsteadOfMsHint,
     got: ({ at = NaN }) => at,
   },
   [eventErrorNumber.priorityWrong]: {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../../base/errors.ts";
-import { FieldReader } from "./field-reader.ts";
+import { ProtobufFieldReader } from "./field-reader.ts";
 
 /** Returns every field as [number, wire type, varint or the value's bytes in hex]. */
 function fields(hex: string): readonly (readonly [number, number, number | string])[] {
   const bytes = Buffer.from(hex, "hex");
-  const reader = new FieldReader().over(bytes, 0, bytes.length);
+  const reader = new ProtobufFieldReader().over(bytes, 0, bytes.length);
   const found: [number, number, number | string][] = [];
   while (reader.next()) {
     const { field, wireType, varint, start, end } = reader;
@@ -15,7 +15,7 @@ function fields(hex: string): readonly (readonly [number, number, number | strin
   return found;
 }
 
-test("FieldReader.next() finds each wire type", () => {
+test("ProtobufFieldReader.next() finds each wire type", () => {
   assert.deepEqual(fields(""), []);
   assert.deepEqual(fields("0801"), [[1, 0, 1]]);
   assert.deepEqual(fields("1203616263"), [[2, 2, "616263"]]);
@@ -31,7 +31,7 @@ test("FieldReader.next() finds each wire type", () => {
   assert.deepEqual(fields("8a0081006a"), [[1, 2, "6a"]]);
 });
 
-test("FieldReader.varint is a signed 64-bit integer", () => {
+test("ProtobufFieldReader.varint is a signed 64-bit integer", () => {
   const varints: readonly (readonly [string, number])[] = [
     ["00", 0],
     ["7f", 127],
@@ -50,7 +50,7 @@ test("FieldReader.varint is a signed 64-bit integer", () => {
   for (const [hex, value] of varints) assert.deepEqual(fields(`08${hex}`), [[1, 0, value]], hex);
 });
 
-test("FieldReader.next() rejects invalid protobuf", () => {
+test("ProtobufFieldReader.next() rejects invalid protobuf", () => {
   const malformed = [
     "08", // no value
     "0880", // half a varint
@@ -77,9 +77,9 @@ test("FieldReader.next() rejects invalid protobuf", () => {
   }
 });
 
-test("FieldReader.over() stays within its bounds", () => {
+test("ProtobufFieldReader.over() stays within its bounds", () => {
   const bytes = Buffer.from("ff0a0361626305", "hex");
-  const reader = new FieldReader().over(bytes, 1, 5);
+  const reader = new ProtobufFieldReader().over(bytes, 1, 5);
   assert.throws(() => reader.next(), { code: "INVALID_ARGUMENT" });
   reader.over(bytes, 1, 6);
   assert.ok(reader.next());

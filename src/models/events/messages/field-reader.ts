@@ -7,7 +7,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 
-export class FieldReader {
+export class ProtobufFieldReader {
   /** The number and the wire type of the current field. */
   field = 0;
   wireType = 0;

@@ -1,10 +1,10 @@
 /** Reads one meta tag of an event without decoding the rest. */
-import { FieldReader } from "./field-reader.ts";
+import { ProtobufFieldReader } from "./field-reader.ts";
 
 const META = 5;
 
-const reader = new FieldReader();
-const entryReader = new FieldReader();
+const reader = new ProtobufFieldReader();
+const entryReader = new ProtobufFieldReader();
 
 /** Returns the value of the tag with this UTF-8 name, or undefined if the event lacks the tag. */
 export function readEventTag(event: Uint8Array, name: Buffer): string | undefined {

@@ -4,11 +4,11 @@
  * reschedule replaces the appended field, so that the event does not keep growing.
  */
 import { encodeVarintField } from "../../../base/protobuf.ts";
-import { FieldReader } from "./field-reader.ts";
+import { ProtobufFieldReader } from "./field-reader.ts";
 
 const SCHEDULE_TS = 2;
 
-const reader = new FieldReader();
+const reader = new ProtobufFieldReader();
 
 /** Returns the schedule time of the event in bytes[start … end), in Unix ms. */
 export function readScheduleTime(bytes: Uint8Array, start: number, end: number): number {

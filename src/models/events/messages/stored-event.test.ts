@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventFields } from "./event-encoder.ts";
 import { EventEncoder } from "./event-encoder.ts";
-import { decodeEvent, findIdRange } from "./stored-event.ts";
+import { decodeEvent, findEventIdByteRange } from "./stored-event.ts";
 
 const place = { partition: 3, offset: 9, createdAt: 77 };
 const event: EventFields = { topic: "tö", id: "a", at: 2 ** 47, payload: "p", meta: { k: "v" } };
@@ -49,12 +49,12 @@ test("decodeEvent() keeps a tag __proto__ as a tag", () => {
   assert.equal(Object.getPrototypeOf(decoded.meta), Object.prototype);
 });
 
-test("findIdRange() finds the last id inside the range only", () => {
+test("findEventIdByteRange() finds the last id inside the range only", () => {
   const first = hex("0a0161 1005");
   const second = hex("0a03626364 0a0165");
   const bytes = Buffer.concat([first, second]);
   const idIn = (start: number, end: number): string => {
-    const found = findIdRange(bytes, start, end);
+    const found = findEventIdByteRange(bytes, start, end);
     return bytes.toString("utf8", found.start, found.end);
   };
   assert.equal(idIn(0, first.length), "a");

@@ -2,7 +2,7 @@
  * Decodes a stored Event message into the object that the library and the HTTP API return. The last
  * value of a scalar field wins, as in every protobuf decoder.
  */
-import { FieldReader } from "./field-reader.ts";
+import { ProtobufFieldReader } from "./field-reader.ts";
 
 export interface DecodedEvent {
   readonly topic: string;
@@ -28,8 +28,8 @@ export interface LocatedEventBytes {
 }
 
 /** These readers can be shared, because decoding is not reentrant. */
-const eventReader = new FieldReader();
-const entryReader = new FieldReader();
+const eventReader = new ProtobufFieldReader();
+const entryReader = new ProtobufFieldReader();
 const noBytes = new Uint8Array(0);
 
 /** Decodes an Event message; the payload is a view of its bytes. */
@@ -60,7 +60,7 @@ export function decodeEvent(source: LocatedEventBytes): DecodedEvent {
 }
 
 /** Returns the byte range of the id in an Event message. */
-export function findIdRange(
+export function findEventIdByteRange(
   bytes: Uint8Array,
   start: number,
   end: number,
@@ -78,11 +78,15 @@ export function findIdRange(
 
 /** Returns the id of an Event message. */
 export function eventIdOf(event: Uint8Array): string {
-  const { start, end } = findIdRange(event, 0, event.length);
+  const { start, end } = findEventIdByteRange(event, 0, event.length);
   return asBuffer(event).toString("utf8", start, end);
 }
 
-function addMetaEntry(meta: Record<string, string>, text: Buffer, entry: FieldReader): void {
+function addMetaEntry(
+  meta: Record<string, string>,
+  text: Buffer,
+  entry: ProtobufFieldReader,
+): void {
   const reader = entryReader.over(text, entry.start, entry.end);
   let key = "";
   let value = "";

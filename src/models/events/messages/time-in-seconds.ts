@@ -11,7 +11,7 @@ const first = 1e9;
 const end = 1e10;
 
 /** The description of the expected value in error messages. */
-export const expectedMillisecondsText =
+export const secondsInsteadOfMsHint =
   "Unix milliseconds (this looks like seconds: multiply by 1000)";
 
 /** Returns whether `time` is almost certainly in seconds. `now` is in Unix ms. */
@@ -24,6 +24,6 @@ export function rejectTimeInSeconds(what: string, time: number | undefined, now:
   if (time === undefined || !looksLikeSeconds(time, now)) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `${what} must be ${expectedMillisecondsText}: got ${time}`,
+    `${what} must be ${secondsInsteadOfMsHint}: got ${time}`,
   );
 }

@@ -7,7 +7,7 @@ import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { TraceFields } from "../../../ports/trace-context.ts";
 import { eventErrorNumber, META_BYTES_MAX } from "./event-error.ts";
 import type { EventList } from "./event-list.ts";
-import { FieldReader } from "./field-reader.ts";
+import { ProtobufFieldReader } from "./field-reader.ts";
 import { readEventTag } from "./read-event-tag.ts";
 
 const PAYLOAD = 3;
@@ -15,7 +15,7 @@ const META = 5;
 const names = [Buffer.from("traceparent"), Buffer.from("tracestate")];
 
 /** A reader that all calls share, which is safe because they are synchronous. */
-const reader = new FieldReader();
+const reader = new ProtobufFieldReader();
 
 /** Encodes the trace context as meta entries that can be appended to an Event message. */
 export function encodeTraceMetaEntries(fields: TraceFields): Buffer {
@@ -30,7 +30,7 @@ export function encodeTraceMetaEntries(fields: TraceFields): Buffer {
 }
 
 /** Returns whether the trace entries may be appended to this well-formed Event message. */
-export function canAddTrace(event: Uint8Array, entries: Buffer): boolean {
+export function canAddTraceContext(event: Uint8Array, entries: Buffer): boolean {
   let payloadBytes = 0;
   let hasMeta = false;
   reader.over(event, 0, event.length);
@@ -43,18 +43,25 @@ export function canAddTrace(event: Uint8Array, entries: Buffer): boolean {
 }
 
 /** Rewrites the list's bytes so that its valid events carry the trace context. */
-export function addTrace(list: EventList, fields: TraceFields): void {
+export function addTraceContext(list: EventList, fields: TraceFields): void {
   const entries = encodeTraceMetaEntries(fields);
   const parts: Uint8Array[] = [];
-  const places = [list.start, list.end, list.idStart, list.idEnd, list.topicStart, list.topicEnd];
+  const offsetArrays = [
+    list.start,
+    list.end,
+    list.idStart,
+    list.idEnd,
+    list.topicStart,
+    list.topicEnd,
+  ];
   let length = 0;
   for (let i = 0; i < list.count; i++) {
     const event = list.bytes.subarray(list.start[i], list.end[i]);
     const shift = length - (list.start[i] as number);
-    for (const place of places) place[i] = (place[i] as number) + shift;
+    for (const offsetArray of offsetArrays) offsetArray[i] = (offsetArray[i] as number) + shift;
     parts.push(event);
     length += event.length;
-    if (list.error[i] !== eventErrorNumber.none || !canAddTrace(event, entries)) continue;
+    if (list.error[i] !== eventErrorNumber.none || !canAddTraceContext(event, entries)) continue;
     parts.push(entries);
     length += entries.length;
     list.end[i] = length;

@@ -2,11 +2,11 @@
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
-import { sampleDueTimes } from "./failed-rows.ts";
+import { sampleRetryAndParkedDueTimes } from "./failed-rows.ts";
 import { dueKeyTime } from "../topics/rows.ts";
 
 /** The maximum number of cancelled events that the search for the oldest queued event skips. */
@@ -25,7 +25,10 @@ export interface Backlog {
 }
 
 /** Sums the backlogs of a group's partitions. */
-export function backlogOf(group: Group, parts: readonly Omit<Backlog, "dead">[]): Backlog {
+export function sumPartitionBacklogs(
+  group: Group,
+  parts: readonly Omit<Backlog, "dead">[],
+): Backlog {
   const sum = (name: "waiting" | "retrying" | "out"): number => {
     return parts.reduce((total, part) => total + part[name], 0);
   };
@@ -75,7 +78,10 @@ export function earliestTime(times: readonly (number | undefined)[]): number | u
 }
 
 function oldestOf(tip: ReadView, at: GroupPartition): number | undefined {
-  return earliestTime([firstDue(tip, at.partition, at.unsettled()), ...sampleDueTimes(tip, at)]);
+  return earliestTime([
+    firstDue(tip, at.partition, at.unsettled()),
+    ...sampleRetryAndParkedDueTimes(tip, at),
+  ]);
 }
 
 /**
@@ -87,7 +93,7 @@ function firstDue(
   parts: Iterable<{ readonly sequence: number; readonly count: number }>,
 ): number | undefined {
   let passed = 0;
-  let block: Block | undefined;
+  let block: EventBlock | undefined;
   for (const { sequence, count } of parts) {
     const to = sequence + Math.min(count, PASSED_EVENTS_MAX + 1);
     for (let from = sequence; from < to;) {

@@ -9,7 +9,7 @@ import type { EventMatcher } from "../changes/select.ts";
 import type { DeadLetterIndexEntry } from "../groups/dead-counts.ts";
 import { deadLetterIndexEntryKey, decodeDeadLetterIndexEntry } from "../groups/dead-index.ts";
 import type { LocatedDeadLetter } from "../groups/dead-index.ts";
-import { errorPattern } from "../groups/error-pattern.ts";
+import { normalizeErrorMessage } from "../groups/error-pattern.ts";
 import type { Group } from "../groups/group.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { deadLetterKey, deadLetterIndexPrefix, prefixEnd } from "../topics/rows.ts";
@@ -29,7 +29,7 @@ export interface DeadLetterScanQuery {
   readonly to: number;
   /** A glob pattern for the whole error. */
   readonly error: string | undefined;
-  /** An exact error pattern, as returned by errorPattern(). */
+  /** An exact error pattern, as returned by normalizeErrorMessage(). */
   readonly pattern: string | undefined;
   readonly matches: EventMatcher | undefined;
   readonly reverse: boolean;
@@ -97,7 +97,7 @@ function hasPattern(
   { pattern }: DeadLetterScanQuery,
 ): boolean {
   if (pattern === undefined) return true;
-  return pattern === (deadTally?.sums.patternOf(error) ?? errorPattern(error));
+  return pattern === (deadTally?.sums.patternOf(error) ?? normalizeErrorMessage(error));
 }
 
 function isWanted({ failed }: DeadLetterMatch, { error, matches }: DeadLetterScanQuery): boolean {

@@ -16,7 +16,7 @@ export interface ContentFilter {
 }
 
 /** Compiles the filter into a matcher. Returns undefined if every event matches. */
-export function contentMatcher(filter: ContentFilter): EventMatcher | undefined {
+export function compileContentFilter(filter: ContentFilter): EventMatcher | undefined {
   const { id, prefix, meta = {}, text } = filter;
   const matchers = [
     ...(id === undefined ? [] : [idMatcher(new Set([id]))]),

@@ -7,7 +7,7 @@ import type { FiredEvent } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
-import { wallTimeOf } from "../history/event-history.ts";
+import { monotonicToWallTime } from "../history/event-history.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import { readRetryKey } from "../topics/rows.ts";
@@ -47,16 +47,16 @@ export interface EventInspectionDependencies {
 /** Returns the event and its state in each group, or undefined if it is no longer stored. */
 export function inspectStoredEvent(
   tip: ReadView,
-  place: EventLocation,
-  parts: EventInspectionDependencies,
+  location: EventLocation,
+  dependencies: EventInspectionDependencies,
 ): EventInspection | undefined {
-  const { partition, offset } = place;
-  const states = new FiredEventStateReader(tip, parts.open);
-  const fired = states.find(place);
-  const stored = storedOf(tip, fired, parts.groups);
+  const { partition, offset } = location;
+  const states = new FiredEventStateReader(tip, dependencies.open);
+  const fired = states.find(location);
+  const stored = storedOf(tip, fired, dependencies.groups);
   if (stored === undefined) return undefined;
-  const state = eventStateAt(tip, parts.open, place);
-  const groups = parts.groups.flatMap((group): EventDetailsInGroup[] => {
+  const state = eventStateAt(tip, dependencies.open, location);
+  const groups = dependencies.groups.flatMap((group): EventDetailsInGroup[] => {
     const at = group.partitions.get(partition.number);
     if (at === undefined) return [];
     if (state === "pending") return [{ group: group.name, state }];
@@ -77,7 +77,8 @@ export function inspectStoredEvent(
           retry === undefined || holder !== undefined ? undefined : readRetryKey(retry).retryAt,
         deadAt: failed?.deadAt || undefined,
         member: holder?.member?.id,
-        startedAt: startedAt === undefined ? undefined : wallTimeOf(startedAt, parts.clock),
+        startedAt:
+          startedAt === undefined ? undefined : monotonicToWallTime(startedAt, dependencies.clock),
       },
     ];
   });

@@ -67,14 +67,14 @@ export interface EventScanMatch {
   readonly state: EventState;
 }
 
-export interface EventScanSlice {
+export interface EventScanProgress {
   /** The number of events that were examined. */
   readonly scanned: number;
   /** The cursor for the next slice, or undefined if the scan is complete. */
   readonly next: ScanCursor | undefined;
 }
 
-export interface EventSliceRequest {
+export interface EventScanSliceRequest {
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly cursor: ScanCursor;
@@ -88,8 +88,8 @@ export interface EventSliceRequest {
 export function scanEventSlice(
   tip: ReadView,
   scan: EventScanQuery,
-  request: EventSliceRequest,
-): EventScanSlice {
+  request: EventScanSliceRequest,
+): EventScanProgress {
   const walks = walksOf(scan);
   const judge = new ScanFilter(tip, scan, request.open);
   let [number, after] = request.cursor;

@@ -12,10 +12,10 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48, KEY_U48_MAX, readKeyU16, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
-import { minSettledSequence } from "../retention/retention.ts";
-import { Block } from "../topics/block.ts";
+import { firstSequenceNeededByGroups } from "../retention/retention.ts";
+import { EventBlock } from "../topics/block.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import { firedRowTime, firedRowKeyAt } from "../topics/fired.ts";
+import { firedRowTime, firedRowKeyForSequence } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset, failedRowsPrefix, prefixEnd } from "../topics/rows.ts";
@@ -63,7 +63,7 @@ export interface VisitedEvent {
   readonly start: number;
   readonly end: number;
   /** The event's block. An event from a retry, parked or dead letter row has `key` instead. */
-  readonly block?: Block;
+  readonly block?: EventBlock;
   readonly fired?: FiredSpan | undefined;
   readonly key?: Key;
 }
@@ -106,7 +106,7 @@ export function traverseEvents(
   if (name !== "fired" && name !== "unsettled") return rowSteps(view, name, how);
   const end = firingEnd(view, how);
   const after = given ?? [reverse ? end : from, -1, 0];
-  const firstOf = name === "fired" ? () => 0 : minSettledSequence;
+  const firstOf = name === "fired" ? () => 0 : firstSequenceNeededByGroups;
   return runSteps(view, firedEventRanges(view, { partitions, after, reverse }, firstOf), {
     ...how,
     end,
@@ -118,7 +118,7 @@ function firingEnd(view: ReadView, { topic, to }: EventTraversalOptions): number
   if (to > KEY_U48_MAX) return to;
   let latest = to;
   for (const partition of topic.partitions) {
-    const key = firedRowKeyAt(view, partition, firedSequenceAtTime(view, partition, to));
+    const key = firedRowKeyForSequence(view, partition, firedSequenceAtTime(view, partition, to));
     const [row] = view.range(key, partition.firedEnd, { limit: 1 });
     if (row !== undefined) latest = Math.max(latest, firedRowTime(row));
   }
@@ -131,7 +131,7 @@ function* runSteps(
   { from, to, end, reverse }: EventTraversalOptions & { readonly end: number },
 ): Generator<EventTraversalStep> {
   /** Cache the last block that was read in each partition. */
-  const blocks = new Map<Partition, Block | undefined>();
+  const blocks = new Map<Partition, EventBlock | undefined>();
   for (const { partition, time, order, offset: first, count, due, fired } of runs) {
     if (reverse ? time < from : time >= end) return;
     const isWanted = due >= from && due < to;
@@ -165,7 +165,7 @@ function* blockSteps(
     const before = partition.number === number ? Math.max(0, seen) : KEY_U48_MAX;
     const end = partition.blocksPrefix + encodeKeyU48(before);
     for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true })) {
-      const block = new Block(row, blockKeyOffset(key));
+      const block = new EventBlock(row, blockKeyOffset(key));
       // Collect the events first, because a block is read efficiently only from the front.
       const events = Array.from(
         { length: Math.min(block.count, before - block.firstOffset) },
@@ -178,9 +178,9 @@ function* blockSteps(
         },
       );
       for (let k = events.length - 1; k >= 0; k--) {
-        const place = [0, partition.number, block.firstOffset + k] as const;
+        const traversalPosition = [0, partition.number, block.firstOffset + k] as const;
         const readBytes = k === events.length - 1 ? row.length : 0;
-        yield { place, event: within(how, events[k]), readBytes };
+        yield { place: traversalPosition, event: within(how, events[k]), readBytes };
       }
     }
   }
@@ -224,7 +224,7 @@ function within(
 
 /** Returns the block's event at `offset`, or undefined if it was removed. */
 export function readVisitedEvent(
-  block: Block,
+  block: EventBlock,
   { partition, offset, fired }: Pick<VisitedEvent, "partition" | "offset" | "fired">,
 ): VisitedEvent | undefined {
   const position = offset - block.firstOffset;

@@ -36,7 +36,7 @@ export function retryAndParkedCount({ retries, parked }: GroupPartition): number
  * last rows are sampled. Both ends matter, because retries are sorted by their next attempt, and
  * the event that has failed most often waits longest.
  */
-export function sampleDueTimes(view: ReadView, at: GroupPartition): number[] {
+export function sampleRetryAndParkedDueTimes(view: ReadView, at: GroupPartition): number[] {
   if (retryAndParkedCount(at) === 0) return [];
   const dues = new Map<Key, number>();
   for (const prefixOf of [retriesPrefix, parkedPrefix]) {

@@ -5,7 +5,7 @@
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { firstFiredSequence } from "../topics/fired.ts";
-import { firstSequenceSince } from "../topics/fired-search.ts";
+import { firstSequenceFiredSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
 import { binIndexOf } from "../topics/time-histogram.ts";
 
@@ -38,7 +38,7 @@ export class FiredSequenceCache {
       const low = Math.max(first, this.#sequences[before] ?? 0);
       if (this.#times[before] === time) return low;
       const high = Math.max(low, this.#sequences[before + 1] ?? partition.nextSequence);
-      const sequence = firstSequenceSince(tip, partition, { time, low, high });
+      const sequence = firstSequenceFiredSince(tip, partition, { time, low, high });
       this.#times.splice(before + 1, 0, time);
       this.#sequences.splice(before + 1, 0, sequence);
       return sequence;

@@ -9,7 +9,7 @@ import { RowTally } from "../topics/row-tally.ts";
 import { deadLetterIndexPrefix } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 
-export interface IncrementalTally {
+export interface IncrementalRowCounter {
   readonly isComplete: boolean;
   readNextSlice(tip: ReadView): void;
 }
@@ -18,18 +18,18 @@ export interface IncrementalTally {
  * Returns a counter of pending events for each partition's due index. All of them add to one
  * histogram.
  */
-export function dueIndexTallies(topic: Topic): readonly IncrementalTally[] {
-  const sums = dueCountsOf(topic) ?? new DueTimeHistogram();
+export function pendingEventCounters(topic: Topic): readonly IncrementalRowCounter[] {
+  const sums = dueTimeHistogramOf(topic) ?? new DueTimeHistogram();
   return topic.partitions.map((partition) => {
     return (partition.dueTally ??= new RowTally(partition.duesPrefix, decodeDueSpan, sums));
   });
 }
 
-export function dueCountsOf(topic: Topic): DueTimeHistogram | undefined {
+export function dueTimeHistogramOf(topic: Topic): DueTimeHistogram | undefined {
   return topic.partitions[0]?.dueTally?.sums;
 }
 
-export function deadLetterTally(group: Group): NonNullable<Group["deadTally"]> {
+export function deadLetterCounter(group: Group): NonNullable<Group["deadTally"]> {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   return (group.deadTally ??= new RowTally(
     prefix,

@@ -21,14 +21,16 @@ export interface TimeAxis {
  */
 export function binEdges({ from, to, bins, scale }: TimeAxis, now: number): number[] {
   const isLog = scale === "log";
-  const placeOf = (time: number): number => {
+  const axisPositionOf = (time: number): number => {
     return isLog ? Math.sign(time - now) * Math.log1p(Math.abs(time - now) / NEAR_MS) : time;
   };
-  const start = placeOf(from);
-  const end = placeOf(to);
+  const start = axisPositionOf(from);
+  const end = axisPositionOf(to);
   const timeAt = (edge: number): number => {
-    const place = start + ((end - start) * edge) / bins;
-    return isLog ? now + Math.sign(place) * Math.expm1(Math.abs(place)) * NEAR_MS : place;
+    const axisPosition = start + ((end - start) * edge) / bins;
+    return isLog
+      ? now + Math.sign(axisPosition) * Math.expm1(Math.abs(axisPosition)) * NEAR_MS
+      : axisPosition;
   };
   const edges = [from];
   for (let edge = 1; edge < bins; edge++) {

@@ -8,8 +8,13 @@ import { encodeKeyU48, KEY_U48_MAX } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { dueSpanKey, decodeDueSpan, findDueSpan } from "../topics/due-index.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
-import { firedRowSpans, firedRowTime, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
-import { firstSequenceSince } from "../topics/fired-search.ts";
+import {
+  decodeFiredRowSpans,
+  firedRowTime,
+  firstFiredSequence,
+  firedRowKeyForSequence,
+} from "../topics/fired.ts";
+import { firstSequenceFiredSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /**
@@ -58,7 +63,7 @@ export function firedEventRanges(
 /** Returns the sequence number of the first stored event that fired at `time` or later. */
 export function firedSequenceAtTime(view: ReadView, partition: Partition, time: number): number {
   const low = firstFiredSequence(view, partition);
-  return firstSequenceSince(view, partition, { time, low, high: partition.nextSequence });
+  return firstSequenceFiredSince(view, partition, { time, low, high: partition.nextSequence });
 }
 
 function* pendingOf(
@@ -103,11 +108,11 @@ function* firedOf(
   const from = reverse ? first : Math.max(first, edge);
   const to = reverse ? edge : partition.nextSequence;
   if (from >= to) return;
-  const start = firedRowKeyAt(view, partition, from);
+  const start = firedRowKeyForSequence(view, partition, from);
   const end = partition.firedPrefix + encodeKeyU48(to);
   for (const row of view.range(start, end, { reverse })) {
     const firedAt = firedRowTime(row);
-    const spans = firedRowSpans(row);
+    const spans = decodeFiredRowSpans(row);
     for (const fired of reverse ? spans.toReversed() : spans) {
       const { due, offset, count, sequence } = fired;
       yield* cut(

@@ -16,8 +16,8 @@ import type { Partition } from "../topics/partition.ts";
 import { binIndexOf, distributeOverBins } from "../topics/time-histogram.ts";
 import type { HistogramInterval } from "../topics/time-histogram.ts";
 import type { Topic } from "../topics/topic.ts";
-import { retryAndParkedCount, sampleDueTimes } from "./failed-rows.ts";
-import { dueCountsOf } from "./tallies.ts";
+import { retryAndParkedCount, sampleRetryAndParkedDueTimes } from "./failed-rows.ts";
+import { dueTimeHistogramOf } from "./tallies.ts";
 
 /**
  * The maximum number of due index rows that are read to count exactly the histogram intervals that
@@ -42,7 +42,7 @@ export interface TimelineInput {
   readonly sequences: ReadonlyMap<number, readonly number[]>;
 }
 
-export function timelineOf(tip: ReadView, source: TimelineInput): TopicTimeline {
+export function readTopicTimeline(tip: ReadView, source: TimelineInput): TopicTimeline {
   return new TimelineReader(tip, source).read();
 }
 
@@ -81,7 +81,7 @@ class TimelineReader {
   #due(): number[] {
     const { topic, edges } = this.#source;
     const bins = this.#bins();
-    const cut = dueCountsOf(topic)?.addTo(edges, bins) ?? [];
+    const cut = dueTimeHistogramOf(topic)?.addTo(edges, bins) ?? [];
     // Read the earliest intervals first, because only CUT_ROWS_MAX rows may be read and the bins
     // are narrowest there.
     for (const slot of cut.sort((a, b) => a.from - b.from)) {
@@ -116,13 +116,13 @@ class TimelineReader {
     const bins = this.#bins();
     for (const at of group.partitions.values()) {
       if (at.lag === 0) continue;
-      this.#addUnsettled(at, bins);
+      this.#addUnfinished(at, bins);
       this.#addRows(at, bins);
     }
     return bins;
   }
 
-  #addUnsettled(at: GroupPartition, bins: number[]): void {
+  #addUnfinished(at: GroupPartition, bins: number[]): void {
     const atEdges = this.#source.sequences.get(at.partition.number) ?? [];
     const parts = [...at.unsettled()];
     // The positions of cancelled events in the queue are unknown, so assume that they come first.
@@ -142,11 +142,11 @@ class TimelineReader {
 
   #addRows(at: GroupPartition, bins: number[]): void {
     const count = retryAndParkedCount(at);
-    const dues = sampleDueTimes(this.#tip, at);
+    const dues = sampleRetryAndParkedDueTimes(this.#tip, at);
     if (dues.length < count) this.#isExact = false;
-    const before = (place: number): number => Math.round((count * place) / dues.length);
-    dues.forEach((due, place) => {
-      add(bins, binIndexOf(this.#source.edges, due), before(place + 1) - before(place));
+    const before = (sampleIndex: number): number => Math.round((count * sampleIndex) / dues.length);
+    dues.forEach((due, sampleIndex) => {
+      add(bins, binIndexOf(this.#source.edges, due), before(sampleIndex + 1) - before(sampleIndex));
     });
   }
 

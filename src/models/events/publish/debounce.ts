@@ -6,7 +6,7 @@
  * extra rows.
  *
  *   100  the time at which the first event of this series of replacements was published
- *   101  the real due time of a successor (successors.ts), which is stored as due at SUCCESSOR_DUE_TIME
+ *   101  the real due time of a successor (successors.ts), which is stored as due at WAITING_REPLACEMENT_DUE_TIME
  */
 import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -15,7 +15,7 @@ import type { FiredEventStateReader } from "../changes/fired-states.ts";
 import { isPending } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
-import { FieldReader } from "../messages/field-reader.ts";
+import { ProtobufFieldReader } from "../messages/field-reader.ts";
 import {
   INDEFINITE_DUE_TIME,
   readScheduleTime,
@@ -31,7 +31,7 @@ const INTENDED_AT = 101;
  * The placeholder due time of successors: replacement events that wait for a running event with
  * their id. No other event has this time, so the due index lists them.
  */
-export const SUCCESSOR_DUE_TIME = INDEFINITE_DUE_TIME + 1;
+export const WAITING_REPLACEMENT_DUE_TIME = INDEFINITE_DUE_TIME + 1;
 
 /** The publish options that control debouncing. See PublishOptions. */
 export interface DebounceOptions {
@@ -41,7 +41,7 @@ export interface DebounceOptions {
 }
 
 /** An unfinished event with the id that is being published. */
-export interface PredecessorEvent extends EventLocation {
+export interface UnfinishedSameIdEvent extends EventLocation {
   /**
    * The delivery, if a consumer holds the event. Its handler is running or may start at any moment.
    */
@@ -55,27 +55,27 @@ export function isDebounced({ replace, maxWaitMs, keepTime }: DebounceOptions): 
   return replace === "unless-running" || maxWaitMs !== undefined || keepTime === true;
 }
 
-export function readPredecessorEvents(
+export function readUnfinishedSameIdEvents(
   view: ReadView,
   states: FiredEventStateReader,
-  places: readonly EventLocation[],
+  locations: readonly EventLocation[],
 ) {
-  return places.flatMap((place): PredecessorEvent[] => {
-    const stored = findStoredEvent(view, place.partition, place.offset);
+  return locations.flatMap((location): UnfinishedSameIdEvent[] => {
+    const stored = findStoredEvent(view, location.partition, location.offset);
     if (stored === undefined) return [];
     const times = timesOf(stored);
-    if (isPending(view, place)) return [{ ...place, ...times, holder: undefined }];
-    if (!isUnfinished(states.combinedState(states.find(place)))) return [];
-    const groups = [...place.partition.positions].filter(({ ephemeral }) => !ephemeral);
-    const [holder] = groups.flatMap((group) => states.holderOf(group, place.offset) ?? []);
-    return [{ ...place, ...times, holder }];
+    if (isPending(view, location)) return [{ ...location, ...times, holder: undefined }];
+    if (!isUnfinished(states.combinedState(states.find(location)))) return [];
+    const groups = [...location.partition.positions].filter(({ ephemeral }) => !ephemeral);
+    const [holder] = groups.flatMap((group) => states.holderOf(group, location.offset) ?? []);
+    return [{ ...location, ...times, holder }];
   });
 }
 
 /** Applies the debounce options. Returns the Event message to store and its real due time. */
 export function applyDebounce(
   event: Uint8Array,
-  predecessors: readonly PredecessorEvent[],
+  predecessors: readonly UnfinishedSameIdEvent[],
   { replace, maxWaitMs = Infinity, keepTime, now }: DebounceOptions & { readonly now: number },
 ): { readonly bytes: Buffer; readonly at: number; readonly isSuccessor: boolean } {
   const waiting = predecessors.filter(({ holder }) => holder === undefined);
@@ -89,7 +89,7 @@ export function applyDebounce(
     encodeVarintField(INTENDED_AT, at),
   ]);
   return {
-    bytes: withScheduleTime(marked, isSuccessor ? SUCCESSOR_DUE_TIME : at),
+    bytes: withScheduleTime(marked, isSuccessor ? WAITING_REPLACEMENT_DUE_TIME : at),
     at,
     isSuccessor,
   };
@@ -97,13 +97,13 @@ export function applyDebounce(
 
 function timesOf({ bytes, start, end, createdAt, due }: StoredEventBytes) {
   const times = { since: createdAt, at: due, isSuccessor: false };
-  const reader = new FieldReader().over(bytes, start, end);
+  const reader = new ProtobufFieldReader().over(bytes, start, end);
   while (reader.next()) {
     // Validate the values, because a gRPC client can send these fields too.
     const { field, wireType, varint } = reader;
     if (wireType !== 0 || !(varint >= 1 && varint <= INDEFINITE_DUE_TIME)) continue;
     if (field === SINCE) times.since = varint;
-    if (field !== INTENDED_AT || due !== SUCCESSOR_DUE_TIME) continue;
+    if (field !== INTENDED_AT || due !== WAITING_REPLACEMENT_DUE_TIME) continue;
     times.at = varint;
     times.isSuccessor = true;
   }

@@ -4,7 +4,7 @@ import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { Alarm } from "../timing/alarm.ts";
 import { putDueSpan } from "../topics/due-index.ts";
-import { FiringScheduler } from "./firing.ts";
+import { DueEventScheduler } from "./firing.ts";
 import { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 
@@ -12,7 +12,7 @@ async function newFiring() {
   const { shard, clock, log } = await openTestShard();
   const partition = new Partition({ id: 1, name: "t", ref: "t", settings: { dedupTtlMs: 1 } }, 0);
   const fired: FiredSpan[] = [];
-  const firing = new FiringScheduler({
+  const firing = new DueEventScheduler({
     shard,
     clock,
     alarm: new Alarm(clock, { tickMs: 1, slots: 64 }),

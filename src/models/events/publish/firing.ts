@@ -25,7 +25,7 @@ const EVENTS_MAX = 16_384;
 /** The delay before firing is retried while the shard rejects writes. */
 const REFUSED_RETRY_MS = 250;
 
-export class FiringScheduler {
+export class DueEventScheduler {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #alarm: Alarm;

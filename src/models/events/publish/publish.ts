@@ -9,18 +9,22 @@
 import { assert } from "../../../base/assert.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { BlockEventRange, BlockSource } from "../topics/block.ts";
-import { blockSize, groupByDueTime, writeBlock } from "../topics/block.ts";
+import type { BlockEventRange, EventBlockInput } from "../topics/block.ts";
+import { encodedBlockBytes, groupByDueTime, writeBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { dedupHash1, dedupHash2 } from "../dedup/dedup-hash.ts";
+import { primaryDedupHash, secondaryDedupHash } from "../dedup/dedup-hash.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { putDueSpan } from "../topics/due-index.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
 import type { EventList } from "../messages/event-list.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { appendFiredLog } from "../topics/fired.ts";
-import { isOlderOrigin, isIdRemembered, eventProgressOf } from "../dedup/known-id.ts";
-import type { EventOrigin, LocatedEvent } from "../dedup/known-id.ts";
+import {
+  wasEventStoredBefore,
+  isIdInDedupWindow,
+  eventCompletionStateOf,
+} from "../dedup/known-id.ts";
+import type { EventCreationOrder, LocatedEvent } from "../dedup/known-id.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { readScheduleTime } from "../messages/schedule-time.ts";
@@ -92,7 +96,7 @@ export class PublishOutcome {
 }
 
 /** The events of a list that go to one partition, in order, as indexes into the list. */
-class PartitionBatch implements BlockSource {
+class PartitionBatch implements EventBlockInput {
   partition!: Partition;
   bytes!: Buffer;
   createdAt = 0;
@@ -179,8 +183,8 @@ export class Publisher {
   readonly #catalog: TopicCatalog;
   readonly #dedup: DedupIndex;
   /** The events of the current list, grouped by partition. */
-  readonly #shares = new Map<Partition, PartitionBatch>();
-  readonly #spareShares: PartitionBatch[] = [];
+  readonly #partitionBatches = new Map<Partition, PartitionBatch>();
+  readonly #spareBatches: PartitionBatch[] = [];
   readonly #hooks: PublishHooks;
   #wallNow = 0;
   /** The partition that all events of the current publish must use, if the caller fixed one. */
@@ -207,10 +211,10 @@ export class Publisher {
     this.#wallNow = Math.min(this.#hooks.wallNow(), tx.now);
     try {
       this.#assign(tx, list, how);
-      for (const share of this.#shares.values()) this.#store(tx, share);
+      for (const share of this.#partitionBatches.values()) this.#store(tx, share);
     } finally {
-      for (const share of this.#shares.values()) this.#spareShares.push(share);
-      this.#shares.clear();
+      for (const share of this.#partitionBatches.values()) this.#spareBatches.push(share);
+      this.#partitionBatches.clear();
     }
     return outcome;
   }
@@ -237,8 +241,8 @@ export class Publisher {
         topicItem = i;
         this.#hooks.onPublishing?.(topic);
       }
-      const hash1 = dedupHash1(topic.id, list.hash1[i] as number);
-      const hash2 = dedupHash2(topic.id, list.hash2[i] as number);
+      const hash1 = primaryDedupHash(topic.id, list.hash1[i] as number);
+      const hash2 = secondaryDedupHash(topic.id, list.hash2[i] as number);
       if (this.#isDuplicate(tx, list, { i, topic, hash1, hash2, knownIds })) {
         if (knownIds === "refuse") {
           outcome.duplicate[i] = 1;
@@ -262,8 +266,11 @@ export class Publisher {
   }
 
   #unindexLater(tx: Transaction, i: number, hashes: readonly [number, number]): void {
-    const place = [this.outcome.partition[i] as number, this.outcome.offset[i] as number] as const;
-    tx.onUndone(() => this.#dedup.remove(...hashes, ...place));
+    const location = [
+      this.outcome.partition[i] as number,
+      this.outcome.offset[i] as number,
+    ] as const;
+    tx.onUndone(() => this.#dedup.remove(...hashes, ...location));
   }
 
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage
@@ -275,16 +282,16 @@ export class Publisher {
     // With an ordered group, events without a partition key all go to one partition, because only
     // offsets record the order within a millisecond. The last partition sorts after the events that
     // were distributed before the group became ordered.
-    const isGathered = topic.hasOrderedGroup && list.hasPartitionKey[i] === 0;
-    const placement = isGathered ? partitions - 1 : (list.placement[i] as number);
+    const usesLastPartition = topic.hasOrderedGroup && list.hasPartitionKey[i] === 0;
+    const placement = usesLastPartition ? partitions - 1 : (list.placement[i] as number);
     const number = this.#fixedPartition ?? first + (placement % partitions);
     const partition = topic.partition(number);
     if (topic.isKeyless && placement !== list.hash1[i]) this.#catalog.setKeyed(tx, topic);
-    let share = this.#shares.get(partition);
+    let share = this.#partitionBatches.get(partition);
     if (share === undefined) {
-      share = this.#spareShares.pop() ?? new PartitionBatch();
+      share = this.#spareBatches.pop() ?? new PartitionBatch();
       share.begin(partition, list, tx.now);
-      this.#shares.set(partition, share);
+      this.#partitionBatches.set(partition, share);
     }
     const at = list.at[i] as number;
     outcome.partition[i] = number;
@@ -303,14 +310,14 @@ export class Publisher {
     const { i, topic, hash1, hash2, knownIds } = event;
     const { outcome } = this;
     this.#expired = undefined;
-    let oldest: EventOrigin | undefined;
+    let oldest: EventCreationOrder | undefined;
     this.#dedup.candidates(hash1, hash2, tx, (number, offset) => {
       const partition = topic.partitionAt(number);
       if (partition === undefined) return false;
       const same = this.#findSame(tx, list, { i, topic, partition, offset });
       if (same === undefined) return false;
       const origin = [same.createdAt, number, offset] as const;
-      if (!isOlderOrigin(origin, oldest)) return false;
+      if (!wasEventStoredBefore(origin, oldest)) return false;
       oldest = origin;
       outcome.storedAt[i] = same.at;
       outcome.partition[i] = number;
@@ -329,11 +336,12 @@ export class Publisher {
    */
   #retire(tx: Transaction, hashes: readonly [number, number], expired: LocatedEvent): void {
     const [hash1, hash2] = hashes;
-    const place = { partition: expired.partition.number, offset: expired.offset };
-    if (!this.#dedup.remove(hash1, hash2, place.partition, place.offset)) return;
+    const location = { partition: expired.partition.number, offset: expired.offset };
+    if (!this.#dedup.remove(hash1, hash2, location.partition, location.offset)) return;
     // Keep an unfinished event in the index as a repeat, so that lookups by id still find it. Its
     // id can have expired if `dedupTtlMs` is 0.
-    if (eventProgressOf(tx, expired) !== "finished") this.#dedup.addRepeat(hashes, tx, place);
+    if (eventCompletionStateOf(tx, expired) !== "finished")
+      this.#dedup.addRepeat(hashes, tx, location);
   }
 
   /** Returns the times of the event at this location, if it makes event `i` a duplicate. */
@@ -347,7 +355,7 @@ export class Publisher {
     const idEnd = list.idEnd[i] as number;
     if (offset >= partition.nextOffset) {
       // The candidate is an earlier event of this list, or is left over from an undone publish.
-      const share = this.#shares.get(partition);
+      const share = this.#partitionBatches.get(partition);
       const k = offset - partition.nextOffset;
       if (share === undefined || k >= share.count) return undefined;
       const j = share.item(k);
@@ -359,7 +367,7 @@ export class Publisher {
     const { bytes, createdAt } = stored;
     const order = list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd);
     if (order !== 0) return undefined;
-    if (isIdRemembered(tx, { partition, offset, stored }, this.#wallNow)) {
+    if (isIdInDedupWindow(tx, { partition, offset, stored }, this.#wallNow)) {
       // If retention removed the event, only its id and due time remain.
       return { createdAt, at: readScheduleTime(bytes, stored.start, stored.end) || stored.due };
     }
@@ -375,7 +383,7 @@ export class Publisher {
     const { outcome } = this;
     const { partition, count } = share;
     const first = partition.nextOffset;
-    const size = blockSize(count, share.sameDue, share.eventBytes);
+    const size = encodedBlockBytes(count, share.sameDue, share.eventBytes);
     writeBlock(
       tx.reserve(partition.blocksPrefix + encodeKeyU48(first), size),
       share,

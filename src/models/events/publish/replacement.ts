@@ -9,22 +9,22 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import type { EventChangeService } from "../changes/event-changes.ts";
+import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
-import type { ChangeCounts } from "../changes/event-state.ts";
+import type { EventCountsByState } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { DebounceOptions } from "./debounce.ts";
-import { applyDebounce, isDebounced, readPredecessorEvents } from "./debounce.ts";
+import { applyDebounce, isDebounced, readUnfinishedSameIdEvents } from "./debounce.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
-import type { SuccessorTracker } from "./successors.ts";
+import type { WaitingReplacementTracker } from "./successors.ts";
 
 export interface ReplacementDependencies {
   readonly catalog: TopicCatalog;
-  readonly changes: EventChangeService;
-  readonly successors: SuccessorTracker;
+  readonly changes: CancelRescheduleService;
+  readonly successors: WaitingReplacementTracker;
   readonly open: Iterable<Delivery>;
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
 }
@@ -32,14 +32,14 @@ export interface ReplacementDependencies {
 export interface ReplacementResult {
   readonly outcome: PublishOutcome;
   /** The number of replaced events in each former state. */
-  readonly replaced: ChangeCounts;
+  readonly replaced: EventCountsByState;
 }
 
 export interface ReplacementRequest {
   readonly list: EventList;
   /** The namespace of the events' topics. */
   readonly namespaceId: number;
-  /** Additional events to replace, as returned by findUnindexedEvents(). */
+  /** Additional events to replace, as returned by findUnindexedEventsToReplace(). */
   readonly unindexed: readonly EventLocation[];
   readonly debounce?: DebounceOptions;
 }
@@ -54,7 +54,7 @@ interface ListedEvent {
 /**
  * Scans for events to replace whose id was published too often for the dedup index to list them.
  */
-export async function findUnindexedEvents(
+export async function findUnindexedEventsToReplace(
   { catalog, changes }: ReplacementDependencies,
   list: EventList,
   namespaceId: number,
@@ -66,23 +66,23 @@ export async function findUnindexedEvents(
     if (entry === undefined) ids.set(name, { topic, ids: [id] });
     else entry.ids.push(id);
   }
-  const places: EventLocation[] = [];
+  const locations: EventLocation[] = [];
   for (const entry of ids.values()) {
     const topic = catalog.find(entry.topic);
-    if (topic !== undefined) places.push(...(await changes.findRepeated(topic, entry.ids)));
+    if (topic !== undefined) locations.push(...(await changes.findRepeated(topic, entry.ids)));
   }
-  return places;
+  return locations;
 }
 
 /** Publishes the list and cancels the events whose ids it repeats. */
-export function publishReplacing(
+export function publishReplacingSameIds(
   tx: Transaction,
-  parts: ReplacementDependencies,
+  dependencies: ReplacementDependencies,
   events: ReplacementRequest,
 ): ReplacementResult {
-  const { catalog, changes, publish } = parts;
+  const { catalog, changes, publish } = dependencies;
   const { list, namespaceId, unindexed } = events;
-  const places = [...unindexed];
+  const locations = [...unindexed];
   const last = new Map<string, ListedEvent>();
   const superseded: ListedEvent[] = [];
   for (const event of eventsOf(list, namespaceId)) {
@@ -94,12 +94,12 @@ export function publishReplacing(
     if (topic === undefined) continue;
     const own = changes.locationsOf(topic, event.id, tx);
     changes.dropReplaced(tx, topic, { id: event.id, places: own });
-    places.push(...own);
+    locations.push(...own);
   }
-  const { stored, spared } = withDebounce(tx, parts, events);
+  const { stored, spared } = withDebounce(tx, dependencies, events);
   const replaced = changes.cancel(
     tx,
-    places.filter((place) => !spared.has(locationKey(place))),
+    locations.filter((location) => !spared.has(locationKey(location))),
   );
   const outcome = publish(tx, stored, { namespaceId, knownIds: "replace" });
   changes.cancel(
@@ -116,18 +116,22 @@ export function publishReplacing(
  * Returns the events as they are to be stored, and the running events that must not be cancelled.
  * The given list gets the real due times, for the receipts.
  */
-function withDebounce(tx: Transaction, parts: ReplacementDependencies, events: ReplacementRequest) {
+function withDebounce(
+  tx: Transaction,
+  dependencies: ReplacementDependencies,
+  events: ReplacementRequest,
+) {
   const { list, namespaceId, debounce = {} } = events;
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
-  const states = new FiredEventStateReader(tx, parts.open);
+  const states = new FiredEventStateReader(tx, dependencies.open);
   const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
-    const topic = parts.catalog.ensure(tx, ref);
-    const predecessors = readPredecessorEvents(
+    const topic = dependencies.catalog.ensure(tx, ref);
+    const predecessors = readUnfinishedSameIdEvents(
       tx,
       states,
-      parts.changes.locationsOf(topic, id, tx),
+      dependencies.changes.locationsOf(topic, id, tx),
     );
     const given = list.bytes.subarray(list.start[item], list.end[item]);
     const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {
@@ -138,7 +142,7 @@ function withDebounce(tx: Transaction, parts: ReplacementDependencies, events: R
     list.at[item] = at;
     if (!isSuccessor) continue;
     for (const each of predecessors) if (each.holder !== undefined) spared.add(locationKey(each));
-    tx.onApplied(() => parts.successors.check(topic, id));
+    tx.onApplied(() => dependencies.successors.check(topic, id));
   }
   const stored = new EventList();
   stored.scanBatch(Buffer.concat(messages));

@@ -10,7 +10,7 @@ import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { EventChangeService } from "../changes/event-changes.ts";
+import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
@@ -18,31 +18,34 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
-import { readPredecessorEvents, SUCCESSOR_DUE_TIME } from "./debounce.ts";
+import { readUnfinishedSameIdEvents, WAITING_REPLACEMENT_DUE_TIME } from "./debounce.ts";
 
 const WRITE_AGAIN_MS = 1000;
 
-export interface SuccessorTrackerDependencies {
+export interface ReplacementTrackerDependencies {
   readonly shard: Shard;
   readonly alarm: Alarm;
   readonly catalog: TopicCatalog;
-  readonly changes: EventChangeService;
+  readonly changes: CancelRescheduleService;
   readonly open: Iterable<Delivery>;
 }
 
-export class SuccessorTracker implements AlarmTarget {
-  readonly #parts: SuccessorTrackerDependencies;
+export class WaitingReplacementTracker implements AlarmTarget {
+  readonly #parts: ReplacementTrackerDependencies;
   readonly #waitingFor = new Map<Delivery, Set<string>>();
   #unchecked: { readonly topic: Topic; readonly id: string }[] = [];
 
-  constructor(parts: SuccessorTrackerDependencies) {
+  constructor(parts: ReplacementTrackerDependencies) {
     this.#parts = parts;
   }
 
   load(view: ReadView, topic: Topic): void {
     for (const partition of topic.partitions) {
-      const start = dueSpanKey(partition, SUCCESSOR_DUE_TIME, 0);
-      for (const row of view.range(start, dueSpanKey(partition, SUCCESSOR_DUE_TIME + 1, 0))) {
+      const start = dueSpanKey(partition, WAITING_REPLACEMENT_DUE_TIME, 0);
+      for (const row of view.range(
+        start,
+        dueSpanKey(partition, WAITING_REPLACEMENT_DUE_TIME + 1, 0),
+      )) {
         const { offset, count } = decodeDueSpan(row);
         for (let at = offset; at < offset + count; at++) {
           const { bytes, idStart, idEnd } = must(findStoredEvent(view, partition, at));
@@ -81,7 +84,7 @@ export class SuccessorTracker implements AlarmTarget {
 
   #release(tx: Transaction, topic: Topic, id: string): void {
     const { changes, open } = this.#parts;
-    const events = readPredecessorEvents(
+    const events = readUnfinishedSameIdEvents(
       tx,
       new FiredEventStateReader(tx, open),
       changes.locationsOf(topic, id),

@@ -122,9 +122,9 @@ export class EarliestSpanHeap {
   }
 
   #dropBehind({ due, partition, offset }: DueOrderPosition): void {
-    const behind = { due, partition, offset: offset + 1, count: 0 };
+    const nextPosition = { due, partition, offset: offset + 1, count: 0 };
     let kept = 0;
-    for (let i = 0; i < this.#size; i++) if (this.#isBefore(i, behind)) this.#move(i, kept++);
+    for (let i = 0; i < this.#size; i++) if (this.#isBefore(i, nextPosition)) this.#move(i, kept++);
     this.#size = kept;
   }
 

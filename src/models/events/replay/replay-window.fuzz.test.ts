@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { positionBefore } from "../changes/pending-merge.ts";
+import { positionBeforeDueTime } from "../changes/pending-merge.ts";
 import type { DueOrderPosition } from "../changes/pending-merge.ts";
 import { ReplayRange } from "./replay-range.ts";
-import { findReplayWindow } from "./replay-window.ts";
+import { buildNextReplayWindow } from "./replay-window.ts";
 import type { ReplayWindowLimits } from "./replay-window.ts";
 import { FiredLogZoneMap } from "./replay-zones.ts";
 import type { FiredLogZoneLimits } from "./replay-zones.ts";
@@ -53,9 +53,9 @@ async function readAll(
 ): Promise<Told[]> {
   const told: Told[] = [];
   const zones = new FiredLogZoneMap(range, zoneLimits);
-  let position: DueOrderPosition | undefined = positionBefore(range.from);
+  let position: DueOrderPosition | undefined = positionBeforeDueTime(range.from);
   while (position !== undefined) {
-    const steps = findReplayWindow(
+    const steps = buildNextReplayWindow(
       db.shard.durable,
       { range, zones, limits: windowLimits },
       position,
@@ -74,7 +74,7 @@ async function readAll(
   return told;
 }
 
-test("findReplayWindow() returns every event once and in order, however small the limits", async () => {
+test("buildNextReplayWindow() returns every event once and in order, however small the limits", async () => {
   const span = fc.tuple(fc.integer({ min: -3000, max: 3000 }), fc.nat(6000), fc.nat(40));
   await fc.assert(
     fc.asyncProperty(

@@ -16,11 +16,15 @@
 import { Heap } from "../../../base/heap.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import type { Block } from "../topics/block.ts";
-import { firedRowEndSequence, firedRowSpans, firedRowMinScheduleTime } from "../topics/fired.ts";
+import type { EventBlock } from "../topics/block.ts";
+import {
+  firedRowEndSequence,
+  decodeFiredRowSpans,
+  firedRowMinScheduleTime,
+} from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { DueOrderPosition } from "../changes/pending-merge.ts";
-import { mergeDueIndexes, positionBefore } from "../changes/pending-merge.ts";
+import { mergeDueIndexes, positionBeforeDueTime } from "../changes/pending-merge.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import type { FiredLogZoneMap, FiredLogZone } from "./replay-zones.ts";
@@ -126,7 +130,7 @@ function endOf({ due, partition, offset, count }: PartitionDueSpan): DueOrderPos
 }
 
 /** The state that all windows of a replay share. */
-export interface ReplayPlan {
+export interface ReplayWindowContext {
   readonly range: ReplayRange;
   readonly zones: FiredLogZoneMap;
   readonly limits: ReplayWindowLimits;
@@ -136,9 +140,9 @@ export interface ReplayPlan {
  * Builds the window that follows `after`. The generator often yields to let the event loop run, so
  * `view` must be a snapshot.
  */
-export function* findReplayWindow(
+export function* buildNextReplayWindow(
   view: ReadView,
-  source: ReplayPlan,
+  source: ReplayWindowContext,
   after: DueOrderPosition,
 ): Generator<undefined, ReplayWindow> {
   const { range, zones, limits } = source;
@@ -184,7 +188,7 @@ function* readZones(
     const { bound } = fired;
     if (bound !== undefined && zone.from > bound.due) return endOf(bound);
     if (fired.size >= countAt) {
-      if (fired.countBefore(zone.from) >= spansMin) return positionBefore(zone.from);
+      if (fired.countBefore(zone.from) >= spansMin) return positionBeforeDueTime(zone.from);
       countAt = fired.size * 1.25;
     }
     steps = yield* readZone(view, zone, { reading, steps });
@@ -259,7 +263,7 @@ function addSpan(
 
 /** Returns the spans of a fired log row, with schedule times in place of due times. */
 function scheduledSpans(view: ReadView, partition: Partition, row: Row): Iterable<DueSpan> {
-  const spans = firedRowSpans(row);
+  const spans = decodeFiredRowSpans(row);
   return firedRowMinScheduleTime(row) === 0 ? spans : lateSpans(view, partition, spans);
 }
 
@@ -269,7 +273,7 @@ function* lateSpans(
   partition: Partition,
   spans: readonly DueSpan[],
 ): Generator<DueSpan, void> {
-  let block: Block | undefined;
+  let block: EventBlock | undefined;
   for (const { offset: first, count } of spans) {
     let span = { due: 0, offset: first, count: 0 };
     for (let offset = first; offset < first + count; offset++) {

@@ -10,8 +10,12 @@
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { firstSequenceSince } from "../topics/fired-search.ts";
-import { firedRowEndSequence, firedRowSpans, firedRowMinScheduleTime } from "../topics/fired.ts";
+import { firstSequenceFiredSince } from "../topics/fired-search.ts";
+import {
+  firedRowEndSequence,
+  decodeFiredRowSpans,
+  firedRowMinScheduleTime,
+} from "../topics/fired.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import { firedKeySequence } from "../topics/rows.ts";
@@ -98,7 +102,7 @@ export class FiredLogZoneMap {
 
   #add(partition: Partition, row: Row): void {
     const { from, to } = this.#range;
-    const spans = firedRowSpans(row).filter(
+    const spans = decodeFiredRowSpans(row).filter(
       (span) => this.#range.cut(partition, span) !== undefined,
     );
     if (spans.length === 0) return;
@@ -162,5 +166,5 @@ export class FiredLogZoneMap {
  */
 function firstFiredFrom(view: ReadView, partition: Partition, time: number): number {
   const high = time <= 0 ? 0 : partition.nextSequence;
-  return firstSequenceSince(view, partition, { time, low: 0, high });
+  return firstSequenceFiredSince(view, partition, { time, low: 0, high });
 }

@@ -18,14 +18,14 @@
 import type { CronosError } from "../../../base/errors.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
 import type { DueOrderPosition } from "../changes/pending-merge.ts";
-import { positionBefore } from "../changes/pending-merge.ts";
+import { positionBeforeDueTime } from "../changes/pending-merge.ts";
 import type { ReplayRange } from "./replay-range.ts";
-import type { ReplayPlan, ReplayEventRange, ReplayWindow } from "./replay-window.ts";
-import { findReplayWindow, defaultReplayWindowLimits } from "./replay-window.ts";
+import type { ReplayWindowContext, ReplayEventRange, ReplayWindow } from "./replay-window.ts";
+import { buildNextReplayWindow, defaultReplayWindowLimits } from "./replay-window.ts";
 import { FiredLogZoneMap } from "./replay-zones.ts";
 
 /** The limits on the events and bytes that are read ahead in one slice. */
@@ -45,16 +45,16 @@ export interface ReplayDependencies {
   readonly clock: Clock;
   readonly reads: LongReadRunner;
   /** The replays with an outstanding next() call, which are stopped when the database closes. */
-  readonly waiting: Set<Replay>;
+  readonly waiting: Set<EventReplayIterator>;
 }
 
 type Step = IteratorResult<ReplayedEvent, undefined>;
 const done: Step = { done: true, value: undefined };
 const nothing = (): void => {};
 
-export class Replay implements AsyncIterableIterator<ReplayedEvent> {
+export class EventReplayIterator implements AsyncIterableIterator<ReplayedEvent> {
   readonly #source: ReplayDependencies;
-  readonly #plan: ReplayPlan;
+  readonly #plan: ReplayWindowContext;
   /** The speed relative to real time, or 0 to replay as fast as the consumer reads. */
   readonly #speed: number;
   /** The number of events that may still be returned. */
@@ -90,7 +90,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     this.#plan = { range, zones: new FiredLogZoneMap(range), limits: defaultReplayWindowLimits };
     this.#speed = how.speed;
     this.#left = how.count;
-    this.#position = positionBefore(range.from);
+    this.#position = positionBeforeDueTime(range.from);
   }
 
   [Symbol.asyncIterator](): this {
@@ -99,7 +99,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
 
   next(): Promise<Step> {
     if (this.#calls === 0 && this.#speed === 0 && this.#sliceHasMore) {
-      return Promise.resolve({ done: false, value: this.#take() });
+      return Promise.resolve({ done: false, value: this.#nextEvent() });
     }
     const step = this.#calls++ === 0 ? this.#advance() : this.#last.then(() => this.#advance());
     this.#last = step.then(nothing, nothing);
@@ -143,14 +143,14 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
       waiting.delete(this);
       this.#calls--;
     }
-    if (!this.#isEnded) return { done: false, value: this.#take() };
+    if (!this.#isEnded) return { done: false, value: this.#nextEvent() };
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined) throw failure;
     return done;
   }
 
-  #take(): ReplayedEvent {
+  #nextEvent(): ReplayedEvent {
     this.#left--;
     return this.#slice[this.#sliceAt++] as ReplayedEvent;
   }
@@ -178,7 +178,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
 
   async #readWindow(after: DueOrderPosition): Promise<void> {
     const window = await this.#source.reads.run(async (view, pause) => {
-      const steps = findReplayWindow(view, this.#plan, after);
+      const steps = buildNextReplayWindow(view, this.#plan, after);
       for (;;) {
         const step = steps.next();
         if (step.done === true) return step.value;
@@ -196,7 +196,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     const eventsMax = this.#speed > 0 ? 1 : Math.min(SLICE_EVENTS, this.#left);
     const slice: ReplayedEvent[] = [];
     let bytes = 0;
-    let block: Block | undefined;
+    let block: EventBlock | undefined;
     while (slice.length < eventsMax && bytes < SLICE_BYTES && this.#sinceYield < SLICE_EVENTS) {
       const span = this.#currentSpan();
       if (span === undefined) break;

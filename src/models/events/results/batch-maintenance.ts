@@ -13,7 +13,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { EventChangeService } from "../changes/event-changes.ts";
+import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
@@ -27,15 +27,15 @@ import {
   readTrailingKeyOffset,
 } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { BatchRow, BatchChildLink, BatchChildRef } from "./batch-rows.ts";
+import type { BatchRow, BatchNumberAndChildIndex, BatchChildTopicAndId } from "./batch-rows.ts";
 import {
-  batchKeys,
+  batchRowKeys,
   batchTasksPrefix,
-  CHILDREN_PER_CHUNK,
+  BATCH_CHILDREN_PER_CHUNK,
   allChildrenEnded,
   readJsonRow,
 } from "./batch-rows.ts";
-import type { Outbox, BatchChildrenCheckRequest } from "./outbox.ts";
+import type { CrossShardOutbox, BatchChildrenCheckRequest } from "./outbox.ts";
 
 /**
  * The time in the key of a task that checks a batch's unfinished children. It is 0, so that the
@@ -50,13 +50,13 @@ export interface BatchMaintenanceDependencies {
   readonly clock: Clock;
   readonly alarm: Alarm;
   readonly catalog: TopicCatalog;
-  readonly changes: EventChangeService;
-  readonly outbox: Outbox;
+  readonly changes: CancelRescheduleService;
+  readonly outbox: CrossShardOutbox;
   /** Returns the event's state, or undefined if the event is unknown. */
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
 
-export class BatchMaintenance implements AlarmTarget {
+export class BatchMaintenanceRunner implements AlarmTarget {
   readonly #parts: BatchMaintenanceDependencies;
   #nextAt = Number.POSITIVE_INFINITY;
   #isRunning = false;
@@ -106,7 +106,7 @@ export class BatchMaintenance implements AlarmTarget {
     if (task === undefined || task.at > this.#parts.clock.now()) return false;
     tx.useReserve();
     tx.delete(task.key);
-    const batch = readJsonRow<BatchRow>(tx, batchKeys.batch(readTrailingKeyOffset(task.key)));
+    const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(readTrailingKeyOffset(task.key)));
     if (batch === undefined) return true;
     if (task.at !== SWEEP_AT) {
       const {
@@ -127,18 +127,18 @@ export class BatchMaintenance implements AlarmTarget {
    */
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
     const { namespaceId, number, lastTopicId } = batch;
-    const names = readJsonRow<BatchChildRef[]>(tx, batchKeys.chunk(number, chunk)) ?? [];
+    const names = readJsonRow<BatchChildTopicAndId[]>(tx, batchRowKeys.chunk(number, chunk)) ?? [];
     const byTopic = new Map<string, BatchChildrenCheckRequest["children"][number][]>();
     for (const [at, [topic, id]] of names.entries()) {
-      const index = chunk * CHILDREN_PER_CHUNK + at;
-      if (tx.get(batchKeys.end(number, index)) === undefined)
+      const index = chunk * BATCH_CHILDREN_PER_CHUNK + at;
+      if (tx.get(batchRowKeys.end(number, index)) === undefined)
         pushToMapList(byTopic, topic, [index, id]);
     }
     const sweep = { number, lastTopicId, cancels: batch.cancelsRest && batch.dead > 0 };
     for (const [topic, children] of byTopic) {
       this.#parts.outbox.send(tx, { kind: "sweep", namespaceId, topic, children, ...sweep });
     }
-    return (chunk + 1) * CHILDREN_PER_CHUNK < batch.total;
+    return (chunk + 1) * BATCH_CHILDREN_PER_CHUNK < batch.total;
   }
 
   /**
@@ -150,8 +150,8 @@ export class BatchMaintenance implements AlarmTarget {
     const { number, lastTopicId = 0 } = sweep;
     const cancelled: EventLocation[] = [];
     for (const [index, id] of sweep.children) {
-      const key = batchKeys.link(topic?.id ?? 0, id);
-      const isLinked = readJsonRow<BatchChildLink>(tx, key)?.[0] === number;
+      const key = batchRowKeys.link(topic?.id ?? 0, id);
+      const isLinked = readJsonRow<BatchNumberAndChildIndex>(tx, key)?.[0] === number;
       // Skip a child whose link to the batch is gone: it has already ended, and the message that
       // reports this is in flight.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
@@ -179,13 +179,13 @@ export class BatchMaintenance implements AlarmTarget {
 
   probed(tx: Transaction, batch: BatchRow, isJoinKnown: boolean): void {
     if (isJoinKnown) return this.planExpiry(tx, batch);
-    const start = batchKeys.batch(batch.number);
+    const start = batchRowKeys.batch(batch.number);
     tx.deleteRange(start, prefixEnd(start));
-    tx.delete(batchKeys.name(batch.namespaceId, batch.id));
+    tx.delete(batchRowKeys.name(batch.namespaceId, batch.id));
   }
 
   #plan(tx: Transaction, at: number, number: number): void {
-    tx.put(batchKeys.task(at, number), encodeJsonRowValue(0));
+    tx.put(batchRowKeys.task(at, number), encodeJsonRowValue(0));
     tx.onApplied(() => this.#wakeAt(at));
   }
 

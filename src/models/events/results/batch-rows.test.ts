@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
-import { CHILDREN_PER_CHUNK } from "./batch-rows.ts";
+import { BATCH_CHILDREN_PER_CHUNK } from "./batch-rows.ts";
 
 test("children are listed in their order, over pages, chunks and a crash", async (t) => {
   const fixture = await EngineFixture.start(t);
-  const ids = Array.from({ length: 2 * CHILDREN_PER_CHUNK + 1 }, (_, n) => `${n}`);
+  const ids = Array.from({ length: 2 * BATCH_CHILDREN_PER_CHUNK + 1 }, (_, n) => `${n}`);
   const children = ids.map((id) => ({ topic: "t", id, payload: "x" }));
   const join = { topic: "joins", id: "j", payload: "x" };
   await fixture.engine.transact((tx) => tx.events.startBatch({ id: "b", children, join }));

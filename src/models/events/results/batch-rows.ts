@@ -4,7 +4,7 @@
  *   —                                  the last batch number
  *   0  namespace u32, id text          the batch's number
  *   1  number u48                      BatchRow
- *   1  number u48, 0, chunk u32        [topic, id] of CHILDREN_PER_CHUNK children
+ *   1  number u48, 0, chunk u32        [topic, id] of BATCH_CHILDREN_PER_CHUNK children
  *   1  number u48, 1, index u32        BatchChildOutcome
  *   2  time u48, number u48            a task of batch-maintenance.ts: the next chunk
  *
@@ -17,7 +17,7 @@ import { encodeKeyText, encodeKeyU32, encodeKeyU48, encodeKeyU8 } from "../../..
 import type { ReadView } from "../../../store/base-tree.ts";
 import { batchChildPrefix, batchPrefix, decodeJsonRowValue } from "../topics/rows.ts";
 
-export const CHILDREN_PER_CHUNK = 500;
+export const BATCH_CHILDREN_PER_CHUNK = 500;
 
 /** How many children of a batch have ended, and how. */
 export interface BatchState {
@@ -48,25 +48,25 @@ export interface BatchRow extends BatchState {
   readonly join: { readonly topic: string; readonly id: string; readonly at: number };
 }
 
-export type BatchChildRef = readonly [topic: string, id: string];
-export type BatchChildLink = readonly [number: number, index: number];
+export type BatchChildTopicAndId = readonly [topic: string, id: string];
+export type BatchNumberAndChildIndex = readonly [number: number, index: number];
 
 export const batchTasksPrefix: Key = batchPrefix + encodeKeyU8(2);
 
-export const batchKeys = {
+export const batchRowKeys = {
   counter: batchPrefix,
   name: (namespaceId: number, id: string): Key => {
     return batchPrefix + encodeKeyU8(0) + encodeKeyU32(namespaceId) + encodeKeyText(id);
   },
   batch: (number: number): Key => batchPrefix + encodeKeyU8(1) + encodeKeyU48(number),
   chunk: (number: number, chunk: number): Key =>
-    batchKeys.batch(number) + encodeKeyU8(0) + encodeKeyU32(chunk),
+    batchRowKeys.batch(number) + encodeKeyU8(0) + encodeKeyU32(chunk),
   end: (number: number, index: number): Key =>
-    batchKeys.batch(number) + encodeKeyU8(1) + encodeKeyU32(index),
+    batchRowKeys.batch(number) + encodeKeyU8(1) + encodeKeyU32(index),
   task: (at: number, number: number): Key =>
     batchTasksPrefix + encodeKeyU48(at) + encodeKeyU48(number),
   links: (topicId: number): Key => batchChildPrefix + encodeKeyU32(topicId),
-  link: (topicId: number, id: string): Key => batchKeys.links(topicId) + encodeKeyText(id),
+  link: (topicId: number, id: string): Key => batchRowKeys.links(topicId) + encodeKeyText(id),
 };
 
 export function readJsonRow<T>(view: ReadView, key: Key): T | undefined {
@@ -75,8 +75,8 @@ export function readJsonRow<T>(view: ReadView, key: Key): T | undefined {
 }
 
 export function findBatch(view: ReadView, namespaceId: number, id: string): BatchRow | undefined {
-  const number = readJsonRow<number>(view, batchKeys.name(namespaceId, id));
-  return number === undefined ? undefined : readJsonRow(view, batchKeys.batch(number));
+  const number = readJsonRow<number>(view, batchRowKeys.name(namespaceId, id));
+  return number === undefined ? undefined : readJsonRow(view, batchRowKeys.batch(number));
 }
 
 export function allChildrenEnded({ total, done, dead, cancelled }: BatchState): boolean {
@@ -96,14 +96,14 @@ export function* readBatchChildren(
   batch: BatchRow,
   from: number,
 ): Iterable<BatchChild> {
-  let names: readonly BatchChildRef[] | undefined;
+  let names: readonly BatchChildTopicAndId[] | undefined;
   for (let index = from; index < batch.total; index++) {
-    if (names === undefined || index % CHILDREN_PER_CHUNK === 0) {
-      const key = batchKeys.chunk(batch.number, Math.floor(index / CHILDREN_PER_CHUNK));
-      names = must(readJsonRow<BatchChildRef[]>(view, key));
+    if (names === undefined || index % BATCH_CHILDREN_PER_CHUNK === 0) {
+      const key = batchRowKeys.chunk(batch.number, Math.floor(index / BATCH_CHILDREN_PER_CHUNK));
+      names = must(readJsonRow<BatchChildTopicAndId[]>(view, key));
     }
-    const [topic, id] = must(names[index % CHILDREN_PER_CHUNK]);
-    const end = readJsonRow<BatchChildOutcome>(view, batchKeys.end(batch.number, index));
+    const [topic, id] = must(names[index % BATCH_CHILDREN_PER_CHUNK]);
+    const end = readJsonRow<BatchChildOutcome>(view, batchRowKeys.end(batch.number, index));
     yield { topic, id, state: "unfinished", ...end };
   }
 }

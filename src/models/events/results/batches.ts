@@ -13,7 +13,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DelayedEventFields, EventFields } from "../messages/event-encoder.ts";
-import { withAbsoluteTime } from "../messages/event-encoder.ts";
+import { withAbsoluteDueTime } from "../messages/event-encoder.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
@@ -22,16 +22,21 @@ import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import { encodeJsonRowValue, prefixEnd, decodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import { BatchMaintenance } from "./batch-maintenance.ts";
+import { BatchMaintenanceRunner } from "./batch-maintenance.ts";
 import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
 import type {
   BatchRow,
   BatchState,
   BatchChildOutcome,
-  BatchChildLink,
-  BatchChildRef,
+  BatchNumberAndChildIndex,
+  BatchChildTopicAndId,
 } from "./batch-rows.ts";
-import { batchKeys, CHILDREN_PER_CHUNK, allChildrenEnded, readJsonRow } from "./batch-rows.ts";
+import {
+  batchRowKeys,
+  BATCH_CHILDREN_PER_CHUNK,
+  allChildrenEnded,
+  readJsonRow,
+} from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
@@ -60,13 +65,17 @@ export interface NewBatchChildren extends Publishing {
   readonly indexes: readonly number[];
 }
 
-export interface BatchRecord extends Omit<BatchRow, keyof BatchState> {
-  readonly children: readonly BatchChildRef[];
+export interface BatchDefinition extends Omit<BatchRow, keyof BatchState> {
+  readonly children: readonly BatchChildTopicAndId[];
 }
 
-export function createBatchRecord(batch: NewBatch, number: number, now: number): BatchRecord {
-  const { topic, id, at } = withAbsoluteTime(batch.join, now);
-  const children = batch.children.map((child): BatchChildRef => [child.topic, child.id]);
+export function createBatchDefinition(
+  batch: NewBatch,
+  number: number,
+  now: number,
+): BatchDefinition {
+  const { topic, id, at } = withAbsoluteDueTime(batch.join, now);
+  const children = batch.children.map((child): BatchChildTopicAndId => [child.topic, child.id]);
   return { ...batch, number, children, join: { topic, id, at } };
 }
 
@@ -75,14 +84,14 @@ export interface BatchCoordinatorDependencies extends BatchMaintenanceDependenci
 }
 
 export class BatchCoordinator {
-  readonly maintenance: BatchMaintenance;
+  readonly maintenance: BatchMaintenanceRunner;
   readonly #parts: BatchCoordinatorDependencies;
   readonly #list = new EventList();
   #lastNumber = 0;
 
   constructor(parts: BatchCoordinatorDependencies) {
     this.#parts = parts;
-    this.maintenance = new BatchMaintenance(parts);
+    this.maintenance = new BatchMaintenanceRunner(parts);
   }
 
   /**
@@ -90,11 +99,11 @@ export class BatchCoordinator {
    */
   start(tx: Transaction, batch: NewBatch): boolean {
     const { namespaceId, id, children, join } = batch;
-    if (tx.get(batchKeys.name(namespaceId, id)) !== undefined) return false;
+    if (tx.get(batchRowKeys.name(namespaceId, id)) !== undefined) return false;
     const number = this.newNumber(tx);
     this.addChildren(tx, { namespaceId, number, events: children, indexes: [...children.keys()] });
     this.addJoin(tx, { namespaceId, event: join });
-    this.record(tx, createBatchRecord(batch, number, tx.now));
+    this.record(tx, createBatchDefinition(batch, number, tx.now));
     return true;
   }
 
@@ -107,17 +116,17 @@ export class BatchCoordinator {
   }
 
   addChildren(tx: Transaction, { number, events, indexes, ...how }: NewBatchChildren): void {
-    for (let from = 0; from < events.length; from += CHILDREN_PER_CHUNK) {
-      const chunk = events.slice(from, from + CHILDREN_PER_CHUNK);
+    for (let from = 0; from < events.length; from += BATCH_CHILDREN_PER_CHUNK) {
+      const chunk = events.slice(from, from + BATCH_CHILDREN_PER_CHUNK);
       const topics = this.#publish(tx, chunk, how);
       for (const [at, child] of chunk.entries()) {
-        const key = batchKeys.link(must(topics.get(child.topic)).id, child.id);
+        const key = batchRowKeys.link(must(topics.get(child.topic)).id, child.id);
         // Reject an id that is already linked to a batch, because a topic without deduplication
         // accepts an id twice.
         if (tx.get(key) !== undefined) throw idInUse(child);
         tx.put(
           key,
-          encodeJsonRowValue([number, must(indexes[from + at])] satisfies BatchChildLink),
+          encodeJsonRowValue([number, must(indexes[from + at])] satisfies BatchNumberAndChildIndex),
         );
       }
     }
@@ -128,15 +137,18 @@ export class BatchCoordinator {
     this.#publish(tx, [{ topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority }], how);
   }
 
-  record(tx: Transaction, { children, ...batch }: BatchRecord): void {
+  record(tx: Transaction, { children, ...batch }: BatchDefinition): void {
     const { namespaceId, id, number } = batch;
-    const name = batchKeys.name(namespaceId, id);
+    const name = batchRowKeys.name(namespaceId, id);
     if (tx.get(name) !== undefined) throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
-    tx.put(batchKeys.counter, encodeJsonRowValue(Math.max(number, storedNumber(tx))));
+    tx.put(batchRowKeys.counter, encodeJsonRowValue(Math.max(number, storedNumber(tx))));
     tx.put(name, encodeJsonRowValue(number));
-    for (let from = 0; from < children.length; from += CHILDREN_PER_CHUNK) {
-      const names = children.slice(from, from + CHILDREN_PER_CHUNK);
-      tx.put(batchKeys.chunk(number, from / CHILDREN_PER_CHUNK), encodeJsonRowValue(names));
+    for (let from = 0; from < children.length; from += BATCH_CHILDREN_PER_CHUNK) {
+      const names = children.slice(from, from + BATCH_CHILDREN_PER_CHUNK);
+      tx.put(
+        batchRowKeys.chunk(number, from / BATCH_CHILDREN_PER_CHUNK),
+        encodeJsonRowValue(names),
+      );
     }
     const counts = { total: children.length, done: 0, dead: 0, cancelled: 0 };
     this.#store(tx, { ...batch, ...counts, lastTopicId: this.#parts.catalog.lastTopicId(tx) });
@@ -144,8 +156,8 @@ export class BatchCoordinator {
 
   /** Reports the event's end to its batch, if the event is a child that was not counted yet. */
   count(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void {
-    const key = batchKeys.link(event.topicId, event.id);
-    const link = readJsonRow<BatchChildLink>(tx, key);
+    const key = batchRowKeys.link(event.topicId, event.id);
+    const link = readJsonRow<BatchNumberAndChildIndex>(tx, key);
     if (link === undefined) return;
     tx.delete(key);
     // Use the disk reserve for acknowledgements and cancellations, which free space and so must
@@ -160,10 +172,10 @@ export class BatchCoordinator {
    */
   recheck(tx: Transaction, topic: Topic): void {
     if (topic.jobs.hasBatches !== true) return;
-    const prefix = batchKeys.links(topic.id);
+    const prefix = batchRowKeys.links(topic.id);
     const numbers = new Set<number>();
     for (const row of tx.range(prefix, prefixEnd(prefix))) {
-      numbers.add(decodeJsonRowValue<BatchChildLink>(row[1])[0]);
+      numbers.add(decodeJsonRowValue<BatchNumberAndChildIndex>(row[1])[0]);
     }
     if (numbers.size > 0) tx.useReserve();
     for (const number of numbers) this.#parts.outbox.send(tx, { kind: "recheck", number });
@@ -178,7 +190,7 @@ export class BatchCoordinator {
       else if (topic !== undefined) this.#release(tx, topic, message);
       return;
     }
-    const batch = readJsonRow<BatchRow>(tx, batchKeys.batch(message.number));
+    const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(message.number));
     if (batch === undefined) return;
     if (message.kind === "ended") this.#count(tx, batch, message);
     else if (message.kind === "probed") keeper.probed(tx, batch, message.isKnown);
@@ -193,15 +205,15 @@ export class BatchCoordinator {
     const { number } = batch;
     // Do not count a child twice. Batch maintenance has already counted it if its topic was deleted
     // while this message was in flight.
-    if (tx.get(batchKeys.end(number, index)) !== undefined) return;
-    tx.put(batchKeys.end(number, index), encodeJsonRowValue(end));
+    if (tx.get(batchRowKeys.end(number, index)) !== undefined) return;
+    tx.put(batchRowKeys.end(number, index), encodeJsonRowValue(end));
     this.#store(tx, { ...batch, [end.state]: batch[end.state] + 1 });
     const isFirstFailure = end.state === "dead" && batch.dead === 0;
     if (isFirstFailure && batch.cancelsRest) this.maintenance.planSweep(tx, number);
   }
 
   #store(tx: Transaction, batch: BatchRow): void {
-    tx.put(batchKeys.batch(batch.number), encodeJsonRowValue(batch));
+    tx.put(batchRowKeys.batch(batch.number), encodeJsonRowValue(batch));
     if (!allChildrenEnded(batch)) return;
     this.#parts.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
     this.maintenance.planExpiry(tx, batch);
@@ -209,10 +221,10 @@ export class BatchCoordinator {
 
   #release(tx: Transaction, topic: Topic, join: { id: string; at: number }): void {
     const { changes, clock } = this.#parts;
-    const places = changes.locationsOf(topic, join.id, tx);
+    const locations = changes.locationsOf(topic, join.id, tx);
     // Reschedule the join event only if it still has its placeholder due time. An operator may have
     // cancelled it, or run it early.
-    const held = places.filter(({ partition, offset }) => {
+    const held = locations.filter(({ partition, offset }) => {
       return findStoredEvent(tx, partition, offset)?.due === INDEFINITE_DUE_TIME;
     });
     const at = Math.max(join.at, Math.min(clock.now(), tx.now));
@@ -241,7 +253,7 @@ export class BatchCoordinator {
 }
 
 function storedNumber(view: ReadView): number {
-  return readJsonRow<number>(view, batchKeys.counter) ?? 0;
+  return readJsonRow<number>(view, batchRowKeys.counter) ?? 0;
 }
 
 function idInUse({ topic, id }: NewEvent): CronosError {

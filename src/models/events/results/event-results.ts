@@ -18,7 +18,7 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
 import type { FailedEvent } from "../groups/retry.ts";
-import { decodeFailedEvent, ERROR_BYTES_MAX } from "../groups/retry.ts";
+import { decodeFailedEvent, ERROR_MESSAGE_BYTES_MAX } from "../groups/retry.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -28,10 +28,10 @@ import type { Topic } from "../topics/topic.ts";
 import { BatchCoordinator } from "./batches.ts";
 import type { BatchCoordinatorDependencies } from "./batches.ts";
 import { encodeDeadLetterTopicEvent } from "./dead-letter-event.ts";
-import { Outbox } from "./outbox.ts";
+import { CrossShardOutbox } from "./outbox.ts";
 import type { OutboxMessage, OutboxDependencies } from "./outbox.ts";
 import { deleteResultRow, readResultRow, updateResultRow } from "./result-row.ts";
-import { ResultWaiters } from "./result-waiters.ts";
+import { ResultWaiterRegistry } from "./result-waiters.ts";
 
 export const WORKER_GROUP_NAME_DEFAULT = "workers";
 
@@ -70,14 +70,17 @@ interface Acknowledged extends EventLocation {
 }
 
 export class EventResultStore {
-  readonly waiters = new ResultWaiters();
+  readonly waiters = new ResultWaiterRegistry();
   readonly batches: BatchCoordinator;
-  readonly outbox: Outbox;
+  readonly outbox: CrossShardOutbox;
   readonly #parts: EventResultStoreDependencies;
 
   constructor(parts: EventResultStoreDependencies) {
     this.#parts = parts;
-    const outbox = (this.outbox = new Outbox({ ...parts, receive: this.receive.bind(this) }));
+    const outbox = (this.outbox = new CrossShardOutbox({
+      ...parts,
+      receive: this.receive.bind(this),
+    }));
     const stateOf: BatchCoordinatorDependencies["stateOf"] = (...args) =>
       this.find(...args)?.value.state;
     this.batches = new BatchCoordinator({ ...parts, outbox, stateOf });
@@ -104,13 +107,13 @@ export class EventResultStore {
   acknowledged(tx: Transaction, group: Group, events: Acknowledged): void {
     const { partition, result } = events;
     const { hasBatches = false } = group.topic.jobs;
-    const isOfInterest = hasBatches || result !== undefined || this.waiters.has(partition);
-    if (!isOfInterest || !this.#determinesResult(group)) return;
+    const isRelevant = hasBatches || result !== undefined || this.waiters.has(partition);
+    if (!isRelevant || !this.#determinesResult(group)) return;
     for (let { offset } = events; offset < events.offset + events.count; offset++) {
-      const place = { partition, offset };
-      if (result !== undefined) updateResultRow(tx, place, { result });
-      this.waiters.changed(tx, place);
-      const child = this.#childAt(tx, place);
+      const location = { partition, offset };
+      if (result !== undefined) updateResultRow(tx, location, { result });
+      this.waiters.changed(tx, location);
+      const child = this.#childAt(tx, location);
       const end = result === undefined ? {} : { result };
       if (child !== undefined) this.batches.count(tx, child, { state: "done", ...end });
     }
@@ -137,14 +140,14 @@ export class EventResultStore {
     this.waiters.changed(tx, letter);
     this.#forward(tx, group.topic, letter.failed);
     const child = this.#childAt(tx, letter);
-    const error = letter.failed.error.slice(0, ERROR_BYTES_MAX).toWellFormed();
+    const error = letter.failed.error.slice(0, ERROR_MESSAGE_BYTES_MAX).toWellFormed();
     if (child !== undefined) this.batches.count(tx, child, { state: "dead", error });
   }
 
-  purged(tx: Transaction, group: Group, place: EventLocation): void {
-    if (!this.#determinesResult(group) || !findStoredEvent(tx, place.partition, place.offset))
+  purged(tx: Transaction, group: Group, location: EventLocation): void {
+    if (!this.#determinesResult(group) || !findStoredEvent(tx, location.partition, location.offset))
       return;
-    updateResultRow(tx, place, { purged: true });
+    updateResultRow(tx, location, { purged: true });
     tx.useReserve();
   }
 
@@ -171,10 +174,10 @@ export class EventResultStore {
     tx.onApplied(() => this.waiters.wakeAll());
   }
 
-  progressed(tx: Transaction, place: EventLocation, progress: string): void {
-    const updates = (readResultRow(tx, place)?.updates ?? 0) + 1;
-    updateResultRow(tx, place, { progress, updates });
-    this.waiters.changed(tx, place);
+  progressed(tx: Transaction, location: EventLocation, progress: string): void {
+    const updates = (readResultRow(tx, location)?.updates ?? 0) + 1;
+    updateResultRow(tx, location, { progress, updates });
+    this.waiters.changed(tx, location);
   }
 
   /** Returns the result of the newest unfinished event with the id, or else of the newest event. */
@@ -183,9 +186,11 @@ export class EventResultStore {
     topic: Topic,
     id: string,
   ): { place: EventLocation; value: EventResult } | undefined {
-    const found = this.#parts.changes.locationsOf(topic, id).flatMap((place) => {
-      const stored = findStoredEvent(tip, place.partition, place.offset);
-      return stored ? [{ place, stored, state: this.#stateAt(tip, topic, place) }] : [];
+    const found = this.#parts.changes.locationsOf(topic, id).flatMap((location) => {
+      const stored = findStoredEvent(tip, location.partition, location.offset);
+      return stored
+        ? [{ place: location, stored, state: this.#stateAt(tip, topic, location) }]
+        : [];
     });
     found.sort((a, b) => {
       return b.stored.createdAt - a.stored.createdAt || b.place.offset - a.place.offset;
@@ -226,12 +231,12 @@ export class EventResultStore {
     );
   }
 
-  #stateAt(tip: ReadView, topic: Topic, place: EventLocation): EventState {
-    if (isPending(tip, place)) return "pending";
+  #stateAt(tip: ReadView, topic: Topic, location: EventLocation): EventState {
+    if (isPending(tip, location)) return "pending";
     const states = new FiredEventStateReader(tip, this.#parts.open);
-    const event = states.find(place);
+    const event = states.find(location);
     const inGroups = this.#deciding(topic).map((group): EventState => {
-      const at = group.partitions.get(place.partition.number);
+      const at = group.partitions.get(location.partition.number);
       if (at === undefined) return "ready";
       const stored = at.whereIs(tip, event);
       if (stored !== "out") return stored;

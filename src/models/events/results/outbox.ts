@@ -18,7 +18,7 @@ import {
 import type { BatchRow, BatchChildOutcome } from "./batch-rows.ts";
 
 /** A message to the meta shard, which has the rows of all batches. */
-export type BatchMessage = { readonly number: number } & (
+export type BatchOutboxMessage = { readonly number: number } & (
   | { readonly kind: "ended"; readonly index: number; readonly end: BatchChildOutcome }
   /**
    * Requests a check of the batch's unfinished children, which may have ended without a delivery.
@@ -29,7 +29,7 @@ export type BatchMessage = { readonly number: number } & (
 );
 
 /** A message to the shard that holds a topic. */
-export type TopicMessage = { readonly namespaceId: number; readonly topic: string } &
+export type TopicOutboxMessage = { readonly namespaceId: number; readonly topic: string } &
   /** The copy of a dead letter of the topic `source`: an Event message, in base64. */
   (
     | {
@@ -53,7 +53,7 @@ export interface BatchChildrenCheckRequest extends Pick<BatchRow, "number" | "la
   readonly cancels: boolean;
 }
 
-export type OutboxMessage = BatchMessage | TopicMessage;
+export type OutboxMessage = BatchOutboxMessage | TopicOutboxMessage;
 
 export interface OutboxDependencies {
   readonly catalog: TopicCatalog;
@@ -62,7 +62,7 @@ export interface OutboxDependencies {
   readonly receive: (tx: Transaction, message: OutboxMessage) => void;
 }
 
-export class Outbox {
+export class CrossShardOutbox {
   /** Called when a row was added. */
   onAdded = (): void => {};
   readonly #parts: OutboxDependencies;

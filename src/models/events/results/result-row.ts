@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import type { Block } from "../topics/block.ts";
+import type { EventBlock } from "../topics/block.ts";
 import type { Partition } from "../topics/partition.ts";
 import {
   encodeJsonRowValue,
@@ -36,23 +36,23 @@ export function checkTextSize(field: string, value: string | undefined, bytesMax
   throw new CronosError("TOO_LARGE", `${field} must have at most ${bytesMax} bytes: got ${size}`);
 }
 
-export function readResultRow(view: ReadView, place: EventLocation): ResultRow | undefined {
-  const value = view.get(keyAt(place));
+export function readResultRow(view: ReadView, location: EventLocation): ResultRow | undefined {
+  const value = view.get(keyAt(location));
   return value && decodeJsonRowValue<ResultRow>(value);
 }
 
-export function updateResultRow(tx: Transaction, place: EventLocation, change: ResultRow): void {
-  tx.put(keyAt(place), encodeJsonRowValue({ ...readResultRow(tx, place), ...change }));
+export function updateResultRow(tx: Transaction, location: EventLocation, change: ResultRow): void {
+  tx.put(keyAt(location), encodeJsonRowValue({ ...readResultRow(tx, location), ...change }));
 }
 
-export function deleteResultRow(tx: Transaction, place: EventLocation): void {
-  if (tx.get(keyAt(place)) !== undefined) tx.delete(keyAt(place));
+export function deleteResultRow(tx: Transaction, location: EventLocation): void {
+  if (tx.get(keyAt(location)) !== undefined) tx.delete(keyAt(location));
 }
 
 /** Deletes the result rows of the block's events at `positions`, or of all its events. */
 export function deleteResultRows(
   tx: Transaction,
-  { partition, block }: { readonly partition: Partition; readonly block: Block },
+  { partition, block }: { readonly partition: Partition; readonly block: EventBlock },
   positions?: ReadonlySet<number>,
 ): void {
   const start = keyAt({ partition, offset: block.firstOffset });

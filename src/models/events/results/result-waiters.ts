@@ -7,7 +7,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Partition } from "../topics/partition.ts";
 
-export class ResultWaiters {
+export class ResultWaiterRegistry {
   readonly #waiting = new Map<Partition, Map<number, Set<() => void>>>();
 
   /** Adds a waiter, and returns a function that removes it. */

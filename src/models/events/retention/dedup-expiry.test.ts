@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
-import { ID_REPEATS_MAX } from "../dedup/dedup.ts";
+import { INDEXED_REPEATS_PER_ID_MAX } from "../dedup/dedup.ts";
 
 const hour = 3_600_000;
 
@@ -37,7 +37,7 @@ async function opened(t: { after(run: () => Promise<void>): void }) {
   return { clock, model, shard, index, writeRuns, publish, acknowledge };
 }
 
-test("DedupExpiry.dropExpired() keeps the ids of events that are pending, however old", async (t) => {
+test("ExpiredDedupIdRemover.dropExpired() keeps the ids of events that are pending, however old", async (t) => {
   const { clock, model, index, writeRuns, publish, acknowledge } = await opened(t);
   const due = clock.now() + 10 * hour;
   await publish("ab", due);
@@ -63,7 +63,7 @@ test("DedupExpiry.dropExpired() keeps the ids of events that are pending, howeve
   assert.deepEqual(await publish("ab", clock.now()), [true, true]);
 });
 
-test("DedupExpiry.dropExpired() does not fill the index with an id that very many events have", async (t) => {
+test("ExpiredDedupIdRemover.dropExpired() does not fill the index with an id that very many events have", async (t) => {
   const { clock, model, shard, index, writeRuns } = await opened(t);
   const event = { topic: "t", id: "a", at: clock.now() + 10 * hour, payload: "p" };
   await shard.execute((tx) => {
@@ -73,5 +73,5 @@ test("DedupExpiry.dropExpired() does not fill the index with an id that very man
   await writeRuns();
   await clock.advance(2 * hour);
   await model.retention.run({});
-  assert.ok(index.entries <= 2 * ID_REPEATS_MAX, `${index.entries}`);
+  assert.ok(index.entries <= 2 * INDEXED_REPEATS_PER_ID_MAX, `${index.entries}`);
 });

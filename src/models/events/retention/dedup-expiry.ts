@@ -11,7 +11,7 @@ import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import type { DedupMaintenance } from "../dedup/dedup-maintenance.ts";
+import type { DedupIndexMaintainer } from "../dedup/dedup-maintenance.ts";
 import { idsToRetain } from "../dedup/needed-ids.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
 import { loadPartition } from "../topics/partition-checkpoint.ts";
@@ -25,17 +25,17 @@ import { Topic } from "../topics/topic.ts";
  */
 const WAIT_MS_PER_ID = 1;
 
-export class DedupExpiry {
+export class ExpiredDedupIdRemover {
   readonly #shard: Shard;
   readonly #catalog: TopicCatalog;
-  readonly #dedup: DedupMaintenance;
+  readonly #dedup: DedupIndexMaintainer;
   readonly #reads: LongReadRunner;
   #last = { now: 0, waitMs: 0 };
 
   constructor(options: {
     readonly shard: Shard;
     readonly catalog: TopicCatalog;
-    readonly dedup: DedupMaintenance;
+    readonly dedup: DedupIndexMaintainer;
     readonly reads: LongReadRunner;
   }) {
     this.#shard = options.shard;

@@ -3,10 +3,10 @@
  * in the block, so a block must stay while any of its ids is remembered (known-id.ts), and while
  * any of its events is a retry, a parked event or a dead letter.
  *
- * removeExpiredIdBlocks() scans each block once, `dedupTtlMs` after it was created. A block that is
- * needed longer gets a *check* row. The row's key has the time at which to examine the block again.
- * Its value is the number of events (u32, little-endian), because a cancellation may split the
- * block in the meantime.
+ * removeExpiredIdOnlyBlocks() scans each block once, `dedupTtlMs` after it was created. A block
+ * that is needed longer gets a *check* row. The row's key has the time at which to examine the
+ * block again. Its value is the number of events (u32, little-endian), because a cancellation may
+ * split the block in the meantime.
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48, readKeyU48 } from "../../../base/key.ts";
@@ -14,7 +14,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { dedupGraceMs, lastFinishTime } from "../dedup/finish-times.ts";
 import { deleteResultRows } from "../results/result-row.ts";
-import { Block } from "../topics/block.ts";
+import { EventBlock } from "../topics/block.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import {
@@ -34,12 +34,12 @@ const CHECK_INTERVAL_MS_MIN = 3_600_000;
 
 export interface IdOnlyBlock {
   readonly partition: Partition;
-  readonly block: Block;
+  readonly block: EventBlock;
   /** The wall-clock time in Unix milliseconds. */
   readonly now: number;
 }
 
-export interface IdBlockRemovalResult {
+export interface IdOnlyBlockRemovalResult {
   readonly bytes: number;
   /** The offset at which the next call continues. */
   readonly next: number;
@@ -52,7 +52,10 @@ export interface IdBlockRemovalResult {
 }
 
 /** Returns the earliest time at which a block that contains only ids may be deleted. */
-export function idBlockNeededUntil(view: ReadView, { partition, block, now }: IdOnlyBlock): number {
+export function idOnlyBlockExpiryTime(
+  view: ReadView,
+  { partition, block, now }: IdOnlyBlock,
+): number {
   const { dedupTtlMs } = partition.topic.settings;
   const offsets = { offset: block.firstOffset, end: block.endOffset };
   if (dedupTtlMs > 0) {
@@ -74,9 +77,10 @@ export function idBlockNeededUntil(view: ReadView, { partition, block, now }: Id
 }
 
 /**
- * Schedules another check of the block at `at`, unless removeExpiredIdBlocks() has yet to scan it.
+ * Schedules another check of the block at `at`, unless removeExpiredIdOnlyBlocks() has yet to scan
+ * it.
  */
-export function scheduleIdBlockCheck(
+export function scheduleIdOnlyBlockExpiry(
   tx: Transaction,
   { partition, block, now }: IdOnlyBlock,
   at: number,
@@ -94,11 +98,11 @@ export function scheduleIdBlockCheck(
  * due, and a batch of blocks starting at offset `from`. A block that still has events is left to
  * removeFiredEvents().
  */
-export function removeExpiredIdBlocks(
+export function removeExpiredIdOnlyBlocks(
   tx: Transaction,
   partition: Partition,
   { from, now }: { readonly from: number; readonly now: number },
-): IdBlockRemovalResult {
+): IdOnlyBlockRemovalResult {
   const { checks, blocks, ...progress } = blocksToExamine(tx, partition, { from, now });
   // Use the disk reserve, so that on a full disk the small rows that schedule later checks do not
   // prevent the removal of other blocks.
@@ -107,9 +111,9 @@ export function removeExpiredIdBlocks(
   let bytes = 0;
   let { nextAt } = progress;
   for (const block of blocks.values()) {
-    const until = idBlockNeededUntil(tx, { partition, block, now });
+    const until = idOnlyBlockExpiryTime(tx, { partition, block, now });
     if (until > now) {
-      scheduleIdBlockCheck(tx, { partition, block, now }, until);
+      scheduleIdOnlyBlockExpiry(tx, { partition, block, now }, until);
       nextAt = Math.min(nextAt, until);
       continue;
     }
@@ -131,10 +135,10 @@ function blocksToExamine(
   partition: Partition,
   { from, now }: { readonly from: number; readonly now: number },
 ) {
-  const found = { checks: [] as Key[], blocks: new Map<number, Block>(), next: from };
+  const found = { checks: [] as Key[], blocks: new Map<number, EventBlock>(), next: from };
   const seen = { events: 0, bytes: 0 };
   const isFull = (): boolean => seen.events >= OPERATION_EVENTS || seen.bytes >= OPERATION_BYTES;
-  const add = (block: Block): void => {
+  const add = (block: EventBlock): void => {
     seen.events += block.count;
     seen.bytes += block.bytes.length;
     if (isOnlyIds(block)) found.blocks.set(block.firstOffset, block);
@@ -169,22 +173,22 @@ function blocksToExamine(
 }
 
 /**
- * Returns when removeExpiredIdBlocks() first scans the block: the earliest time at which its ids
- * can expire.
+ * Returns when removeExpiredIdOnlyBlocks() first scans the block: the earliest time at which its
+ * ids can expire.
  */
-function firstScanAt(partition: Partition, block: Block): number {
+function firstScanAt(partition: Partition, block: EventBlock): number {
   return block.createdAt + dedupGraceMs(partition) + partition.topic.settings.dedupTtlMs;
 }
 
-function blockOf([key, value]: Row): Block {
-  return new Block(value, blockKeyOffset(key));
+function blockOf([key, value]: Row): EventBlock {
+  return new EventBlock(value, blockKeyOffset(key));
 }
 
 function checksPrefix({ topic, number }: Partition): Key {
   return idBlockChecksPrefix(topic.id, number);
 }
 
-function isOnlyIds(block: Block): boolean {
+function isOnlyIds(block: EventBlock): boolean {
   for (let k = 0; k < block.count; k++) if (!block.isGone(k)) return false;
   return true;
 }

@@ -26,7 +26,7 @@ async function asBefore(db: EngineFixture): Promise<void> {
   });
 }
 
-test("restoreLostIds() makes the unfinished events of an earlier release known", async (t) => {
+test("restoreMissingDedupIds() makes the unfinished events of an earlier release known", async (t) => {
   const topic = { dedupTtlMs: hour, retentionMs: 1, maxAttempts: 1 };
   const db = await EngineFixture.start(t, { topic });
   for (const id of ["postponed", "dead"]) await db.publish(id);

@@ -12,32 +12,35 @@ import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
-import type { DedupMaintenance } from "../dedup/dedup-maintenance.ts";
+import type { DedupIndexMaintainer } from "../dedup/dedup-maintenance.ts";
 import { scanFailedEventRows, idsToRetain } from "../dedup/needed-ids.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
-import { blockSize, writeBlock } from "../topics/block.ts";
+import { encodedBlockBytes, writeBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { idUpgradeMarkerKey, readTrailingKeyOffset } from "../topics/rows.ts";
-import { idFieldRange } from "./retention.ts";
+import { messageIdFieldByteRange } from "./retention.ts";
 
 const OPERATION_BLOCKS = 512;
 
-export interface RestoreLostIdsDependencies {
+export interface DedupIdRestoreDependencies {
   readonly shard: Shard;
   readonly catalog: TopicCatalog;
-  readonly dedup: DedupMaintenance;
+  readonly dedup: DedupIndexMaintainer;
   readonly reads: LongReadRunner;
 }
 
 /**
  * Restores the missing ids and blocks. The dedup index must be started; `now` is wall-clock time.
  */
-export function restoreLostIds(parts: RestoreLostIdsDependencies, now: number): void {
-  const { shard, catalog, dedup, reads } = parts;
+export function restoreMissingDedupIds(
+  dependencies: DedupIdRestoreDependencies,
+  now: number,
+): void {
+  const { shard, catalog, dedup, reads } = dependencies;
   if (shard.tip.get(idUpgradeMarkerKey) !== undefined) return;
   let hasIds = false;
   for (const topic of catalog.topics()) {
@@ -91,8 +94,8 @@ function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]
     if (tx.get(key) !== undefined) continue;
     const { event, createdAt, due } = decodeFailedEvent(value);
     const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
-    const { start, end } = idFieldRange(bytes, 0, bytes.length);
-    const size = blockSize(1, true, end - start);
+    const { start, end } = messageIdFieldByteRange(bytes, 0, bytes.length);
+    const size = encodedBlockBytes(1, true, end - start);
     const id = { start: () => start, end: () => end, due: () => due, removed: () => true };
     writeBlock(tx.reserve(key, size), { bytes, createdAt, count: 1, ...id }, true);
     partition.bytes += size;

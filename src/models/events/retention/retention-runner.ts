@@ -11,16 +11,20 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import type { DedupExpiry } from "./dedup-expiry.ts";
-import { countUnremovableEvents, removeFiredEvents, minSettledSequence } from "./retention.ts";
+import type { ExpiredDedupIdRemover } from "./dedup-expiry.ts";
+import {
+  countUnremovableEvents,
+  removeFiredEvents,
+  firstSequenceNeededByGroups,
+} from "./retention.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { RetentionRule } from "./retention.ts";
-import { removeExpiredIdBlocks } from "./id-blocks.ts";
+import { removeExpiredIdOnlyBlocks } from "./id-blocks.ts";
 import { expireFinishTimes } from "../dedup/finish-times.ts";
 import type { FinishTimeExpiryResult } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { HistoryRows } from "../history/note-rows.ts";
+import type { EventHistoryStore } from "../history/note-rows.ts";
 
 const RUN_INTERVAL_MS = 60_000;
 
@@ -57,8 +61,8 @@ export class RetentionRunner implements AlarmTarget {
   readonly #clock: Clock;
   readonly #alarm: Alarm;
   readonly #catalog: TopicCatalog;
-  readonly #oldIds: DedupExpiry;
-  readonly #notes: HistoryRows;
+  readonly #oldIds: ExpiredDedupIdRemover;
+  readonly #history: EventHistoryStore;
   readonly #onRemoved: (events: number) => void;
   /** How far each partition was scanned for expired ids, and with which `dedupTtlMs`. */
   readonly #seen = new WeakMap<
@@ -79,8 +83,8 @@ export class RetentionRunner implements AlarmTarget {
     readonly clock: Clock;
     readonly alarm: Alarm;
     readonly catalog: TopicCatalog;
-    readonly oldIds: DedupExpiry;
-    readonly notes: HistoryRows;
+    readonly oldIds: ExpiredDedupIdRemover;
+    readonly notes: EventHistoryStore;
     readonly onRemoved: (events: number) => void;
   }) {
     this.#shard = options.shard;
@@ -88,7 +92,7 @@ export class RetentionRunner implements AlarmTarget {
     this.#alarm = options.alarm;
     this.#catalog = options.catalog;
     this.#oldIds = options.oldIds;
-    this.#notes = options.notes;
+    this.#history = options.notes;
     this.#onRemoved = options.onRemoved;
   }
 
@@ -158,7 +162,7 @@ export class RetentionRunner implements AlarmTarget {
         await this.#removeIds(topic, partition, result);
         await this.#removeFinishTimes(topic, partition, result);
       }
-      await this.#removeNotes(topic, result);
+      await this.#removeHistory(topic, result);
     }
     await this.#oldIds.dropExpired(this.#clock.now());
     return result;
@@ -171,7 +175,10 @@ export class RetentionRunner implements AlarmTarget {
   ): Promise<void> {
     // Remove only the events that are finished at this moment. Following a consumer event by event
     // would rewrite the same block repeatedly.
-    const rule = { ...this.#rule(topic, run.options), sequenceMax: minSettledSequence(partition) };
+    const rule = {
+      ...this.#rule(topic, run.options),
+      sequenceMax: firstSequenceNeededByGroups(partition),
+    };
     for (let hasMore = true; hasMore && this.#exists(topic);) {
       const removed = await this.#shard.execute((tx) => removeFiredEvents(tx, partition, rule));
       hasMore = removed.events > 0;
@@ -194,7 +201,7 @@ export class RetentionRunner implements AlarmTarget {
     for (let hasMore = true; hasMore && this.#exists(topic);) {
       const start = from;
       const part = await this.#shard.execute((tx) =>
-        removeExpiredIdBlocks(tx, partition, { from: start, now }),
+        removeExpiredIdOnlyBlocks(tx, partition, { from: start, now }),
       );
       result.bytesFreed += part.bytes;
       from = part.next;
@@ -230,12 +237,12 @@ export class RetentionRunner implements AlarmTarget {
     soonest(result, now + dedupTtlMs);
   }
 
-  async #removeNotes(topic: Topic, result: Result): Promise<void> {
+  async #removeHistory(topic: Topic, result: Result): Promise<void> {
     const now = this.#clock.now();
-    if (this.#exists(topic) && this.#notes.expiresAt(this.#shard.tip, topic) <= now) {
-      await this.#shard.execute((tx) => this.#notes.expire(tx, topic, now));
+    if (this.#exists(topic) && this.#history.expiresAt(this.#shard.tip, topic) <= now) {
+      await this.#shard.execute((tx) => this.#history.expire(tx, topic, now));
     }
-    if (this.#exists(topic)) soonest(result, this.#notes.expiresAt(this.#shard.tip, topic));
+    if (this.#exists(topic)) soonest(result, this.#history.expiresAt(this.#shard.tip, topic));
   }
 
   #topicsOf({ topic, namespaceId }: RetentionRunOptions): readonly Topic[] {

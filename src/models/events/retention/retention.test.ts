@@ -4,11 +4,11 @@ import { PartitionFixture } from "../../../../test/support/partition-fixture.ts"
 import { shardTimeMs } from "../../../base/ids.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
-import { Block, blockSize, writeBlock } from "../topics/block.ts";
+import { EventBlock, encodedBlockBytes, writeBlock } from "../topics/block.ts";
 import { appendFiredLog, readFiredLog } from "../topics/fired.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { RetentionRule } from "./retention.ts";
-import { removeExpiredIdBlocks } from "./id-blocks.ts";
+import { removeExpiredIdOnlyBlocks } from "./id-blocks.ts";
 import { removeFiredEvents } from "./retention.ts";
 
 const everything: Omit<RetentionRule, "now"> = {
@@ -73,7 +73,7 @@ test("removeFiredEvents() applies the limits on firing time, bytes and offset", 
   assert.deepEqual(fixture.stored(), [7]);
 });
 
-test("removeFiredEvents() keeps ids until dedupTtlMs has passed, then removeExpiredIdBlocks() deletes them", () => {
+test("removeFiredEvents() keeps ids until dedupTtlMs has passed, then removeExpiredIdOnlyBlocks() deletes them", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 10, 90]);
   fixture.fire(10);
@@ -83,7 +83,7 @@ test("removeFiredEvents() keeps ids until dedupTtlMs has passed, then removeExpi
   assert.equal(idAt(fixture, 0), "e0");
   assert.equal(idAt(fixture, 1), "e1");
   const ids = (now: number) =>
-    fixture.store.run((tx) => removeExpiredIdBlocks(tx, fixture.partition, { from: 0, now }));
+    fixture.store.run((tx) => removeExpiredIdOnlyBlocks(tx, fixture.partition, { from: 0, now }));
   assert.deepEqual(ids(2000), { bytes: 0, next: 3, hasMore: false, nextAt: Infinity });
   fixture.fire(90);
   fixture.settle(3);
@@ -173,7 +173,7 @@ test("an undone removeFiredEvents() leaves the partition's counters unchanged", 
   assert.deepEqual(remove(fixture), [1]);
 });
 
-test("removeExpiredIdBlocks() examines a batch of blocks, and continues after it", () => {
+test("removeExpiredIdOnlyBlocks() examines a batch of blocks, and continues after it", () => {
   const fixture = new PartitionFixture();
   for (let block = 0; block < 100; block++) fixture.publish(Array.from({ length: 100 }, () => 10));
   fixture.fire(10);
@@ -185,7 +185,9 @@ test("removeExpiredIdBlocks() examines a batch of blocks, and continues after it
   let from = 0;
   for (let hasMore = true; hasMore;) {
     const options = { from, now: 9999 };
-    const part = fixture.store.run((tx) => removeExpiredIdBlocks(tx, fixture.partition, options));
+    const part = fixture.store.run((tx) =>
+      removeExpiredIdOnlyBlocks(tx, fixture.partition, options),
+    );
     from = part.next;
     hasMore = part.hasMore;
     parts.push(hasMore);
@@ -204,7 +206,7 @@ test("removeFiredEvents() keeps an id however its field was encoded", () => {
   store.run((tx) => {
     const row = tx.reserve(
       partition.blocksPrefix + encodeKeyU48(0),
-      blockSize(1, true, bytes.length),
+      encodedBlockBytes(1, true, bytes.length),
     );
     const source = { bytes, createdAt: 1, count: 1, start: () => 0, end: () => bytes.length };
     writeBlock(row, { ...source, due: () => 5 }, true);
@@ -213,7 +215,7 @@ test("removeFiredEvents() keeps an id however its field was encoded", () => {
   fixture.settle(1);
   store.run((tx) => removeFiredEvents(tx, partition, { ...everything, now: tx.now }));
   const [block] = fixture.blocks();
-  assert.ok(block instanceof Block && block.isRemoved(0));
+  assert.ok(block instanceof EventBlock && block.isRemoved(0));
   assert.deepEqual(block.event(0), field);
   assert.equal(idAt(fixture, 0), "identity");
 });

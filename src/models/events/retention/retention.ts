@@ -13,15 +13,20 @@
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { deleteResultRows } from "../results/result-row.ts";
-import type { Block } from "../topics/block.ts";
-import { blockSize, writeBlock } from "../topics/block.ts";
-import { FieldReader } from "../messages/field-reader.ts";
-import type { FiredRowTrim } from "../topics/fired.ts";
-import { trimFiredRow, firedRowSpans, firedRowTime, firstFiredSequence } from "../topics/fired.ts";
+import type { EventBlock } from "../topics/block.ts";
+import { encodedBlockBytes, writeBlock } from "../topics/block.ts";
+import { ProtobufFieldReader } from "../messages/field-reader.ts";
+import type { FiredRowTrimOptions } from "../topics/fired.ts";
+import {
+  trimFiredRow,
+  decodeFiredRowSpans,
+  firedRowTime,
+  firstFiredSequence,
+} from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { scheduleIdBlockCheck, idBlockNeededUntil } from "./id-blocks.ts";
+import { scheduleIdOnlyBlockExpiry, idOnlyBlockExpiryTime } from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -46,7 +51,7 @@ export interface RetentionRule {
   readonly sequenceMax?: number;
 }
 
-export interface RemovalResult {
+export interface EventRemovalResult {
   readonly events: number;
   readonly bytes: number;
   /** The firing time of the oldest row that is too recent to be removed. */
@@ -57,7 +62,7 @@ export interface RemovalResult {
  * Returns the sequence number before which no group needs the partition's fired events any more, or
  * 0 for no groups.
  */
-export function minSettledSequence(partition: Partition): number {
+export function firstSequenceNeededByGroups(partition: Partition): number {
   let settled = Number.POSITIVE_INFINITY;
   for (const at of partition.positions) {
     if (!at.ephemeral) settled = Math.min(settled, at.settledSequence);
@@ -72,7 +77,7 @@ export function minSettledSequence(partition: Partition): number {
 export function countUnremovableEvents(view: ReadView, partition: Partition): number {
   return (
     partition.nextSequence -
-    Math.max(minSettledSequence(partition), firstFiredSequence(view, partition))
+    Math.max(firstSequenceNeededByGroups(partition), firstFiredSequence(view, partition))
   );
 }
 
@@ -81,18 +86,18 @@ export function removeFiredEvents(
   tx: Transaction,
   partition: Partition,
   rule: RetentionRule,
-): RemovalResult {
+): EventRemovalResult {
   const settled = Math.min(
-    minSettledSequence(partition),
+    firstSequenceNeededByGroups(partition),
     rule.sequenceMax ?? Number.POSITIVE_INFINITY,
   );
   const bytesBefore = partition.bytes;
-  const removal = new Removal(tx, { partition, now: rule.now });
-  const cuts: FiredRowTrim[] = [];
+  const removal = new FiredEventRemover(tx, { partition, now: rule.now });
+  const cuts: FiredRowTrimOptions[] = [];
   let youngAt: number | undefined;
   for (const row of tx.range(partition.firedPrefix, partition.firedEnd)) {
     const isOld = firedRowTime(row) <= rule.firedBefore;
-    const spans = firedRowSpans(row);
+    const spans = decodeFiredRowSpans(row);
     let removed = 0;
     let skip = 0;
     for (const span of spans) {
@@ -129,7 +134,7 @@ export function removeFiredEvents(
 }
 
 /** Collects the events that one operation removes, grouped by block. */
-class Removal {
+class FiredEventRemover {
   events = 0;
   /** The approximate number of freed bytes. It ignores the space of the ids that are kept. */
   bytes = 0;
@@ -140,10 +145,10 @@ class Removal {
   #last: BlockRemoval | undefined;
   #rewrittenBytes = 0;
 
-  constructor(tx: Transaction, place: { readonly partition: Partition; readonly now: number }) {
+  constructor(tx: Transaction, context: { readonly partition: Partition; readonly now: number }) {
     this.#tx = tx;
-    this.#partition = place.partition;
-    this.#now = place.now;
+    this.#partition = context.partition;
+    this.#now = context.now;
   }
 
   /** Adds a range of events to remove. Returns false if the operation is already full. */
@@ -165,8 +170,8 @@ class Removal {
   }
 
   store(): void {
-    const place = { partition: this.#partition, now: this.#now };
-    for (const removal of this.#blocks.values()) removal.store(this.#tx, place);
+    const context = { partition: this.#partition, now: this.#now };
+    for (const removal of this.#blocks.values()) removal.store(this.#tx, context);
   }
 
   /**
@@ -179,8 +184,8 @@ class Removal {
     let removal = this.#blocks.get(block.firstOffset);
     if (removal === undefined) {
       this.#rewrittenBytes += block.bytes.length;
-      const place = { partition: this.#partition, block, now: this.#now };
-      removal = new BlockRemoval(block, () => idBlockNeededUntil(this.#tx, place));
+      const context = { partition: this.#partition, block, now: this.#now };
+      removal = new BlockRemoval(block, () => idOnlyBlockExpiryTime(this.#tx, context));
       this.#blocks.set(block.firstOffset, removal);
     }
     this.#last = removal;
@@ -190,7 +195,7 @@ class Removal {
 
 /** Collects the events to remove from one block, and then rewrites or deletes the block. */
 class BlockRemoval {
-  readonly #block: Block;
+  readonly #block: EventBlock;
   readonly #neededUntil: () => number;
   /** The cached result of `#neededUntil`, computed once all events of the block are removed. */
   #keepIdsUntil: number | undefined;
@@ -199,7 +204,7 @@ class BlockRemoval {
   readonly #positions = new Set<number>();
   #freed = 0;
 
-  constructor(block: Block, idsNeededUntil: () => number) {
+  constructor(block: EventBlock, idsNeededUntil: () => number) {
     this.#block = block;
     this.#neededUntil = idsNeededUntil;
     let events = 0;
@@ -249,14 +254,16 @@ class BlockRemoval {
       return;
     }
     const until = this.#keepIdsUntil;
-    if (until !== undefined) scheduleIdBlockCheck(tx, { partition, block, now }, until);
+    if (until !== undefined) scheduleIdOnlyBlockExpiry(tx, { partition, block, now }, until);
     const starts: number[] = [];
     const ends: number[] = [];
     let size = 0;
     for (let k = 0; k < block.count; k++) {
       const start = block.start(k);
       const end = start + block.length(k);
-      const kept = this.#positions.has(k) ? idFieldRange(bytes, start, end) : { start, end };
+      const kept = this.#positions.has(k)
+        ? messageIdFieldByteRange(bytes, start, end)
+        : { start, end };
       starts.push(kept.start);
       ends.push(kept.end);
       size += kept.end - kept.start;
@@ -270,19 +277,19 @@ class BlockRemoval {
       due: (k: number) => block.due(k),
       removed: (k: number) => (this.#positions.has(k) || block.isRemoved(k)) && block.length(k) > 0,
     };
-    const total = blockSize(block.count, block.sameDue, size);
+    const total = encodedBlockBytes(block.count, block.sameDue, size);
     writeBlock(tx.reserve(key, total), source, block.sameDue);
     partition.bytes += total;
   }
 }
 
 /** Returns the byte range of an event's message_id field, including its tag and length. */
-export function idFieldRange(
+export function messageIdFieldByteRange(
   bytes: Buffer,
   start: number,
   end: number,
 ): { start: number; end: number } {
-  const reader = new FieldReader().over(bytes, start, end);
+  const reader = new ProtobufFieldReader().over(bytes, start, end);
   let id = { start, end: start };
   // A field starts where the one before it ends, however many bytes its tag and length take.
   for (let from = start; reader.next(); from = reader.at) {

@@ -4,7 +4,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import {
   CRON_CHARACTERS_MAX,
   checkCronRule,
-  isSameRule,
+  isSameCronRule,
   lastCronInstant,
   nextCronInstant,
   previewCronInstants,
@@ -208,13 +208,13 @@ test("nextCronInstant() and lastCronInstant() of an @every line count from start
   assert.equal(nextCronInstant(endless, 2 ** 48 - 1), undefined);
 });
 
-test("isSameRule() ignores whitespace and letter case", () => {
+test("isSameCronRule() ignores whitespace and letter case", () => {
   const rule = { cron: "0 9 * * MON", timeZone: "Europe/Berlin" };
-  assert.ok(isSameRule(rule, { cron: " 0 9  * * mon", timeZone: "europe/berlin" }));
-  assert.ok(!isSameRule(rule, { ...rule, cron: "0 9 * * TUE" }));
-  assert.ok(!isSameRule(rule, { ...rule, timeZone: "Europe/Paris" }));
-  assert.ok(!isSameRule(rule, { ...rule, startAt: 5 }));
-  assert.ok(!isSameRule(rule, { ...rule, endAt: 5 }));
+  assert.ok(isSameCronRule(rule, { cron: " 0 9  * * mon", timeZone: "europe/berlin" }));
+  assert.ok(!isSameCronRule(rule, { ...rule, cron: "0 9 * * TUE" }));
+  assert.ok(!isSameCronRule(rule, { ...rule, timeZone: "Europe/Paris" }));
+  assert.ok(!isSameCronRule(rule, { ...rule, startAt: 5 }));
+  assert.ok(!isSameCronRule(rule, { ...rule, endAt: 5 }));
 });
 
 test("nextCronInstant() is correct for more lines than the cache holds", () => {

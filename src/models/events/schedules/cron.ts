@@ -31,7 +31,7 @@ import {
   nextPeriodicInstant,
   parseIntervalRule,
 } from "./interval-rule.ts";
-import { didYouMean, invalidRuleError } from "../timing/invalid-rule.ts";
+import { didYouMean, invalidScheduleRuleError } from "../timing/invalid-rule.ts";
 import { checkTimeZone } from "../timing/time-zone.ts";
 
 /** A recurrence rule: a cron line, its time zone and optional bounds. */
@@ -47,7 +47,7 @@ export interface CronRule {
 /** The maximum length of a cron line. */
 export const CRON_CHARACTERS_MAX = 256;
 /** The maximum number of instants in one preview. */
-export const PREVIEW_COUNT_MAX = 1000;
+export const CRON_PREVIEW_INSTANTS_MAX = 1000;
 
 /** The capacity of the LRU cache of compiled lines. */
 const compiledMax = 1024;
@@ -64,7 +64,7 @@ export function checkCronRule({ cron, timeZone, startAt, endAt }: CronRule): voi
 }
 
 /** Returns whether two rules are equal, ignoring whitespace and letter case. */
-export function isSameRule(a: CronRule, b: CronRule): boolean {
+export function isSameCronRule(a: CronRule, b: CronRule): boolean {
   return (
     normalize(a.cron) === normalize(b.cron) &&
     normalize(a.timeZone) === normalize(b.timeZone) &&
@@ -114,7 +114,7 @@ export function previewCronInstants(
   { count, from }: { readonly count: number; readonly from: number },
 ): number[] {
   checkCronRule(rule);
-  checkInteger("count", count, { min: 1, max: PREVIEW_COUNT_MAX });
+  checkInteger("count", count, { min: 1, max: CRON_PREVIEW_INSTANTS_MAX });
   checkInteger("from", from, { min: 0, max: KEY_U48_MAX });
   const instants: number[] = [];
   let instant = nextCronInstant(rule, from);
@@ -164,7 +164,7 @@ function checkLine(cron: unknown): void {
   if (isIntervalRule(cron)) {
     if (parseIntervalRule(cron) !== undefined) return;
     const reason = didYouMean(...suggestIntervalRules(cron));
-    throw invalidRuleError("cron", cron, { expected: intervalRuleSyntax, reason });
+    throw invalidScheduleRuleError("cron", cron, { expected: intervalRuleSyntax, reason });
   }
   const fields = cron.trim().split(/\s+/).length;
   const isNickname = /^\s*@[a-z]+\s*$/i.test(cron);
@@ -177,7 +177,7 @@ function checkInteger(
   { min, max }: { readonly min: number; readonly max: number },
 ): void {
   if (Number.isInteger(value) && value >= min && value <= max) return;
-  throw invalidRuleError(field, value, { expected: `an integer from ${min} to ${max}` });
+  throw invalidScheduleRuleError(field, value, { expected: `an integer from ${min} to ${max}` });
 }
 
 /** Returns croner's error message without its prefix and final period. */
@@ -188,5 +188,5 @@ function reasonOf(error: unknown): string {
 
 function invalidLine(cron: unknown, reason: string | undefined): CronosError {
   const expected = "five fields (minute hour day month weekday), or six with seconds first";
-  return invalidRuleError("cron", cron, { expected, reason });
+  return invalidScheduleRuleError("cron", cron, { expected, reason });
 }

@@ -5,7 +5,7 @@
  * decides what happens then. In this table, N is the newest instant that has passed:
  *
  *   policy      older than N   N
- *   skip        dropped        runs if it is less than MISSED_AFTER_MS late, else dropped
+ *   skip        dropped        runs if it is less than OCCURRENCE_MISSED_AFTER_MS late, else dropped
  *   fire-once   dropped        runs
  *   fire-all    run            runs
  *
@@ -16,12 +16,12 @@ import { lastCronInstant, nextCronInstant } from "./cron.ts";
 import type { ScheduleDefinition } from "./schedule.ts";
 
 /** An occurrence of a `skip` schedule that is this late is dropped. */
-export const MISSED_AFTER_MS = 1000;
+export const OCCURRENCE_MISSED_AFTER_MS = 1000;
 /**
  * A schedule that is overdue by this much is not treated as having missed runs. The clock had not
  * been set, as on a board without a battery, and showed 1970.
  */
-export const DOWNTIME_MS_MAX = 10 * 366 * 86_400_000;
+export const PLAUSIBLE_DOWNTIME_MS_MAX = 10 * 366 * 86_400_000;
 /**
  * The limits on the occurrences and payload bytes of one step, which always publishes at least one.
  */
@@ -44,12 +44,12 @@ export interface DueOccurrences {
 export function dueOccurrences(schedule: ScheduleWithNextRun, now: number): DueOccurrences {
   const { nextAt } = schedule;
   if (nextAt === undefined || nextAt > now) return { occurrences: [], next: nextAt };
-  const isClockSet = now - nextAt < DOWNTIME_MS_MAX;
+  const isClockSet = now - nextAt < PLAUSIBLE_DOWNTIME_MS_MAX;
   if (schedule.missed === "fire-all" && isClockSet) return everyMissed(schedule, nextAt, now);
   // Never go back before `nextAt`, which may be later than the rule's last instant if the time
   // zone's rules changed since it was stored.
   const newest = Math.max(nextAt, lastCronInstant(schedule, now) ?? nextAt);
-  const isDropped = schedule.missed === "skip" && now - newest >= MISSED_AFTER_MS;
+  const isDropped = schedule.missed === "skip" && now - newest >= OCCURRENCE_MISSED_AFTER_MS;
   return { occurrences: isDropped ? [] : [newest], next: nextCronInstant(schedule, now) };
 }
 

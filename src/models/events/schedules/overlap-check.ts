@@ -70,8 +70,8 @@ export class ScheduleOverlapChecker {
     const topic = this.#options.topicOf(scheduleKeyTopic(key));
     if (topic === undefined) return false;
     const title = `Schedule ${scheduleKeyName(key)} of topic ${topic.name}`;
-    const places = this.#options.placesOf(topic, id);
-    return places.some((place) => this.#mustWaitFor(tx, { title, topic, place }));
+    const locations = this.#options.placesOf(topic, id);
+    return locations.some((location) => this.#mustWaitFor(tx, { title, topic, place: location }));
   }
 
   #mustWaitFor(tx: Transaction, run: Run): boolean {
@@ -103,15 +103,15 @@ export class ScheduleOverlapChecker {
   #progressOf(tx: Transaction, { topic, place }: Run): { behind: Group[]; finished: number } {
     const states = new FiredEventStateReader(tx, this.#options.open);
     const event = states.find(place);
-    const behind: Group[] = [];
+    const laggingGroups: Group[] = [];
     let finished = 0;
     for (const group of this.#options.groupsOf(topic)) {
       const at = group.partitions.get(place.partition.number);
       if (at === undefined || group.ephemeral) continue;
-      if (isUnfinished(states.stateInGroup(at, event))) behind.push(group);
+      if (isUnfinished(states.stateInGroup(at, event))) laggingGroups.push(group);
       else finished++;
     }
-    return { behind, finished };
+    return { behind: laggingGroups, finished };
   }
 
   /** Returns how long the group has had no worker, or -1 if it has one. */

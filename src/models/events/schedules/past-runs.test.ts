@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { scheduleKey } from "../topics/rows.ts";
 import { deletePastRuns, recordPastRuns, readPastRuns } from "./past-runs.ts";
-import type { PastRunRecord } from "./past-runs.ts";
+import type { StoredPastRun } from "./past-runs.ts";
 
 const key = scheduleKey(1, "s");
 const schedule = { key, name: "s", cron: "@every 1s", timeZone: "UTC" };
@@ -12,7 +12,7 @@ async function open() {
   const { shard } = await openTestShard();
   return {
     shard,
-    note: (...notes: PastRunRecord[]) => shard.execute((tx) => recordPastRuns(tx, key, notes)),
+    note: (...notes: StoredPastRun[]) => shard.execute((tx) => recordPastRuns(tx, key, notes)),
     times: (before = Infinity) =>
       Array.from(readPastRuns(shard.tip, schedule, before), ({ at }) => at),
     rowCount: () => Array.from(shard.tip.range("", undefined)).length,

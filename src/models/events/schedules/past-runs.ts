@@ -21,11 +21,11 @@ import { lastCronInstant } from "./cron.ts";
 import type { CronRule } from "./cron.ts";
 
 const kinds = ["ran", "late", "missed", "skipped", "extra", "other rule", "refused"] as const;
-const NOTE_BYTES = 13;
-const ROW_BYTES = 16 * NOTE_BYTES;
+const RECORD_BYTES = 13;
+const ROW_BYTES = 16 * RECORD_BYTES;
 const ROWS_MAX = 8;
 
-export interface PastRunRecord {
+export interface StoredPastRun {
   readonly kind: (typeof kinds)[number];
   readonly at: number;
   readonly value: number;
@@ -49,17 +49,17 @@ export interface PastRun {
 }
 
 /** Appends the notes, which must be oldest first, to the history of the schedule with this key. */
-export function recordPastRuns(tx: Transaction, key: Key, notes: readonly PastRunRecord[]): void {
+export function recordPastRuns(tx: Transaction, key: Key, notes: readonly StoredPastRun[]): void {
   if (notes.length === 0) return;
   const prefix = pastRunsPrefix(key);
   const [newest] = tx.range(prefix, prefixEnd(prefix), { reverse: true, limit: 1 });
   if (newest === undefined && notes[0]?.kind === "other rule") return;
   const first = newest === undefined ? 0 : readKeyU32(newest[0], prefix.length);
   const before = newest?.[1] ?? new Uint8Array(0);
-  const bytes = Buffer.alloc(before.length + notes.length * NOTE_BYTES);
+  const bytes = Buffer.alloc(before.length + notes.length * RECORD_BYTES);
   bytes.set(before);
   for (const [index, { kind, at, value }] of notes.entries()) {
-    const start = before.length + index * NOTE_BYTES;
+    const start = before.length + index * RECORD_BYTES;
     bytes[start] = kinds.indexOf(kind);
     bytes.writeUIntLE(at, start + 1, 6);
     bytes.writeUIntLE(Math.min(Math.max(0, value), KEY_U48_MAX), start + 7, 6);
@@ -76,7 +76,7 @@ export function deletePastRuns(tx: Transaction, key: Key): void {
   for (const [row] of Array.from(tx.range(prefix, prefixEnd(prefix)))) tx.delete(row);
 }
 
-export interface KeyedCronRule extends CronRule {
+export interface CronRuleWithScheduleKey extends CronRule {
   readonly name: string;
   readonly key: Key;
 }
@@ -84,7 +84,7 @@ export interface KeyedCronRule extends CronRule {
 /** Yields the runs before a time, newest first. Returns whether older runs have been discarded. */
 export function* readPastRuns(
   view: ReadView,
-  schedule: KeyedCronRule,
+  schedule: CronRuleWithScheduleKey,
   before: number,
 ): Generator<PastRun, boolean> {
   const prefix = pastRunsPrefix(schedule.key);
@@ -93,7 +93,7 @@ export function* readPastRuns(
   for (const [row, value] of Array.from(view.range(prefix, prefixEnd(prefix), { reverse: true }))) {
     oldest = readKeyU32(row, prefix.length);
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
-    for (let start = bytes.length - NOTE_BYTES; start >= 0; start -= NOTE_BYTES) {
+    for (let start = bytes.length - RECORD_BYTES; start >= 0; start -= RECORD_BYTES) {
       const kind = kinds[bytes[start] as number];
       const at = bytes.readUIntLE(start + 1, 6);
       const number = bytes.readUIntLE(start + 7, 6);
@@ -114,7 +114,7 @@ function* missedRuns(rule: CronRule, first: number, end: number): Generator<Past
   yield { at: first, outcome: "missed" };
 }
 
-function runOf(name: string, { kind, at, value }: PastRunRecord): PastRun {
+function runOf(name: string, { kind, at, value }: StoredPastRun): PastRun {
   const id = `${name}@${at}`;
   if (kind === "extra") return { at, outcome: "ran", id: `${id}-${value}`, publishedAt: at };
   if (kind === "refused") return { at, outcome: kind };

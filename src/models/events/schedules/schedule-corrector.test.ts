@@ -4,7 +4,7 @@ import { RowShard } from "../../../../test/support/row-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { wallTimeMs } from "../../../base/ids.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { ScheduleCorrector } from "./schedule-corrector.ts";
+import { ScheduleClockCorrector } from "./schedule-corrector.ts";
 import { encodeJsonRowValue, scheduleKey } from "../topics/rows.ts";
 import { putSchedule, readSchedule, readNextScheduleRun } from "./schedules.ts";
 import type { NextScheduleRun } from "./schedules.ts";
@@ -19,7 +19,7 @@ class Fixture {
   /** The time for which the follower has set its alarm. */
   wakeAt: number | undefined;
   readonly shard = new RowShard(() => this.now);
-  readonly follower = new ScheduleCorrector({
+  readonly follower = new ScheduleClockCorrector({
     alarm: {
       set: (_, at) => {
         this.wakeAt = at;
@@ -66,7 +66,7 @@ class Fixture {
   }
 }
 
-test("ScheduleCorrector computes nothing if the clock and time zone database are unchanged", async () => {
+test("ScheduleClockCorrector computes nothing if the clock and time zone database are unchanged", async () => {
   const fixture = new Fixture();
   fixture.put("a");
   fixture.now += 3 * hour;
@@ -75,7 +75,7 @@ test("ScheduleCorrector computes nothing if the clock and time zone database are
   assert.equal(fixture.computed, 0);
 });
 
-test("ScheduleCorrector recomputes schedules in batches after the clock was set back", async () => {
+test("ScheduleClockCorrector recomputes schedules in batches after the clock was set back", async () => {
   const fixture = new Fixture();
   fixture.now += 8 * hour;
   for (let each = 0; each < 250; each++) fixture.put(`n${each}`);
@@ -86,7 +86,7 @@ test("ScheduleCorrector recomputes schedules in batches after the clock was set 
   assert.ok(fixture.places().every(({ nextAt }) => nextAt === start + hour));
 });
 
-test("ScheduleCorrector recomputes a schedule once after the time zone database changed", async () => {
+test("ScheduleClockCorrector recomputes a schedule once after the time zone database changed", async () => {
   const fixture = new Fixture();
   fixture.put("a");
   const key = scheduleKey(1, "a");
@@ -101,7 +101,7 @@ test("ScheduleCorrector recomputes a schedule once after the time zone database 
   }
 });
 
-test("ScheduleCorrector retries later, and skips schedules that cannot be computed", async () => {
+test("ScheduleClockCorrector retries later, and skips schedules that cannot be computed", async () => {
   const fixture = new Fixture();
   fixture.now += 8 * hour;
   for (const name of ["a", "b"]) fixture.put(name);
@@ -122,7 +122,7 @@ test("ScheduleCorrector retries later, and skips schedules that cannot be comput
   );
 });
 
-test("ScheduleCorrector cancels the check of one schedule on request, and of all on close", async () => {
+test("ScheduleClockCorrector cancels the check of one schedule on request, and of all on close", async () => {
   const fixture = new Fixture();
   for (const name of ["a", "b"]) fixture.put(name);
   fixture.now -= hour;

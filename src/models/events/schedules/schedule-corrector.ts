@@ -10,13 +10,13 @@ import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
-import { correctStoredSchedule } from "./schedules.ts";
+import { correctScheduleForClock } from "./schedules.ts";
 import type { NextScheduleRun } from "./schedules.ts";
 
 /** The maximum number of schedules that one operation recomputes (a few milliseconds of work). */
 const COMPUTED_MAX = 50;
 
-export interface ScheduleCorrectorOptions {
+export interface ScheduleClockCorrectorOptions {
   readonly alarm: {
     set(sleeper: AlarmTarget, at: number): void;
     cancel(sleeper: AlarmTarget): void;
@@ -25,26 +25,26 @@ export interface ScheduleCorrectorOptions {
   /** Runs an operation; resolves when it is durable. */
   readonly execute: (operation: (tx: Transaction) => void) => Promise<void>;
   /** Called with the next occurrence of each schedule that was recomputed. */
-  readonly onPlace: (place: NextScheduleRun) => void;
+  readonly onPlace: (nextRun: NextScheduleRun) => void;
   /** Called when an operation fails. Returns the delay in ms before the next try. */
   readonly onError: (error: unknown) => number;
 }
 
-export class ScheduleCorrector implements AlarmTarget {
-  readonly #options: ScheduleCorrectorOptions;
+export class ScheduleClockCorrector implements AlarmTarget {
+  readonly #options: ScheduleClockCorrectorOptions;
   /**
    * The schedules to check, each with whether it was computed with the current time zone database.
    */
   readonly #unchecked = new Map<Key, boolean>();
 
-  constructor(options: ScheduleCorrectorOptions) {
+  constructor(options: ScheduleClockCorrectorOptions) {
     this.#options = options;
   }
 
   /** Queues these schedules for a check, which starts in the next tick of the event loop. */
-  queueCheck(places: Iterable<Pick<NextScheduleRun, "key" | "isZoned">>): void {
+  queueCheck(nextRuns: Iterable<Pick<NextScheduleRun, "key" | "isZoned">>): void {
     const { alarm, clock } = this.#options;
-    for (const { key, isZoned } of places) this.#unchecked.set(key, isZoned);
+    for (const { key, isZoned } of nextRuns) this.#unchecked.set(key, isZoned);
     if (this.#unchecked.size > 0) alarm.set(this, clock.now());
   }
 
@@ -71,7 +71,7 @@ export class ScheduleCorrector implements AlarmTarget {
         const { keys, places } = this.#correctBatch(tx);
         tx.onApplied(() => {
           for (const key of keys) this.#unchecked.delete(key);
-          for (const place of places) onPlace(place);
+          for (const nextRun of places) onPlace(nextRun);
         });
       });
     } catch (error) {
@@ -89,19 +89,19 @@ export class ScheduleCorrector implements AlarmTarget {
     // back.
     const isSetBack = tx.now > this.#options.clock.now();
     const keys: Key[] = [];
-    const places: NextScheduleRun[] = [];
+    const nextRuns: NextScheduleRun[] = [];
     for (const [key, isZoned] of this.#unchecked) {
-      if (places.length === COMPUTED_MAX) break;
+      if (nextRuns.length === COMPUTED_MAX) break;
       keys.push(key);
-      const place = isZoned && !isSetBack ? undefined : this.#correct(tx, key);
-      if (place !== undefined) places.push(place);
+      const nextRun = isZoned && !isSetBack ? undefined : this.#correct(tx, key);
+      if (nextRun !== undefined) nextRuns.push(nextRun);
     }
-    return { keys, places };
+    return { keys, places: nextRuns };
   }
 
   #correct(tx: Transaction, key: Key): NextScheduleRun | undefined {
     try {
-      return correctStoredSchedule(tx, key, this.#options.clock.now());
+      return correctScheduleForClock(tx, key, this.#options.clock.now());
     } catch (error) {
       // Skip a schedule whose time zone this Node version does not know. The error is reported when
       // the schedule is due.

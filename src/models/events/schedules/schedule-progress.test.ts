@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { correctScheduleProgress, advanceSchedule } from "./schedule-progress.ts";
+import { correctProgressForClock, advanceSchedule } from "./schedule-progress.ts";
 import { toScheduleDefinition } from "./schedule.ts";
 import type { ScheduleInput, ScheduleProgress, StoredSchedule } from "./schedule.ts";
 
@@ -25,7 +25,7 @@ function plain(progress: ScheduleProgress): unknown {
   return JSON.parse(JSON.stringify(progress));
 }
 
-test("correctScheduleProgress() changes nothing while the clock is right", () => {
+test("correctProgressForClock() changes nothing while the clock is right", () => {
   const schedules = [
     hourly({ nextAt: at(1), ranFrom: at(-5) }),
     // The next instant is due and has not run yet.
@@ -36,48 +36,48 @@ test("correctScheduleProgress() changes nothing while the clock is right", () =>
   ];
   for (const schedule of schedules) {
     assert.equal(
-      correctScheduleProgress(schedule, { now: at(0), latest: at(0) }),
+      correctProgressForClock(schedule, { now: at(0), latest: at(0) }),
       schedule.progress,
     );
   }
 });
 
-test("correctScheduleProgress() moves a schedule back with the clock, and remembers which instants ran", () => {
+test("correctProgressForClock() moves a schedule back with the clock, and remembers which instants ran", () => {
   const now = at(0) + half;
   const ahead = hourly({ nextAt: at(9), ranFrom: at(8) });
-  const back = correctScheduleProgress(ahead, { now, latest: at(8) + half });
+  const back = correctProgressForClock(ahead, { now, latest: at(8) + half });
   const expected = { ranFrom: at(8), until: at(9), at: at(8) + half };
   assert.deepEqual(plain(back), { runs: 3, nextAt: at(1), ranFrom: at(1), ahead: expected });
   // The clock is set back again, and the two ranges of instants that ran are not adjacent.
-  const again = correctScheduleProgress(hourly({ ...back, nextAt: at(3) }), {
+  const again = correctProgressForClock(hourly({ ...back, nextAt: at(3) }), {
     now: at(-5),
     latest: at(8),
   });
   assert.deepEqual(plain(again), { runs: 3, nextAt: at(-4), ranFrom: at(-4), ahead: expected });
-  const met = correctScheduleProgress(hourly({ ...back, nextAt: at(8) }), {
+  const met = correctProgressForClock(hourly({ ...back, nextAt: at(8) }), {
     now: at(-5),
     latest: at(8),
   });
   assert.deepEqual(met.ahead, { ...expected, ranFrom: at(1) });
 });
 
-test("correctScheduleProgress() revives a schedule that ended only because the clock was wrong", () => {
+test("correctProgressForClock() revives a schedule that ended only because the clock was wrong", () => {
   const ended = hourly({ ranFrom: at(2) }, { endAt: at(5) });
-  const back = correctScheduleProgress(ended, { now: at(0), latest: at(6) });
+  const back = correctProgressForClock(ended, { now: at(0), latest: at(6) });
   assert.equal(back.nextAt, at(1));
   assert.deepEqual(back.ahead, { ranFrom: at(2), until: at(5), at: at(6) });
   const again = advanceSchedule({ ...ended, progress: back }, at(7));
   assert.deepEqual([again.occurrences, again.progress.nextAt], [[], undefined]);
 });
 
-test("correctScheduleProgress() accepts a row from an early version", () => {
-  const back = correctScheduleProgress(hourly({ nextAt: at(9) }), { now: at(0), latest: at(8) });
+test("correctProgressForClock() accepts a row from an early version", () => {
+  const back = correctProgressForClock(hourly({ nextAt: at(9) }), { now: at(0), latest: at(8) });
   assert.deepEqual(back.ahead, { ranFrom: at(9), until: at(9), at: at(8) });
 });
 
-test("correctScheduleProgress() follows another time zone database, both ways", () => {
+test("correctProgressForClock() follows another time zone database, both ways", () => {
   for (const stored of [at(1) - half, at(1) + half]) {
-    const moved = correctScheduleProgress(hourly({ nextAt: stored }), {
+    const moved = correctProgressForClock(hourly({ nextAt: stored }), {
       now: at(0),
       latest: at(0),
     });

@@ -15,7 +15,7 @@
  */
 import { KEY_U48_MAX } from "../../../base/key.ts";
 import { nextCronInstant } from "./cron.ts";
-import { MISSED_AFTER_MS, dueOccurrences } from "./due-occurrences.ts";
+import { OCCURRENCE_MISSED_AFTER_MS, dueOccurrences } from "./due-occurrences.ts";
 import type { ScheduleProgress, StoredSchedule } from "./schedule.ts";
 
 /** A range of instants that all ran, from `ranFrom` (inclusive) to `until` (exclusive). */
@@ -28,7 +28,7 @@ interface Span {
  * Returns the schedule's progress corrected for the wall-clock time `now`, or the same object if
  * nothing changes. `latest` is the highest time seen so far.
  */
-export function correctScheduleProgress(
+export function correctProgressForClock(
   schedule: StoredSchedule,
   { now, latest }: { readonly now: number; readonly latest: number },
 ): ScheduleProgress {
@@ -76,7 +76,8 @@ export function advanceSchedule(
 function progressAfterClockReturn(schedule: StoredSchedule, now: number): ScheduleProgress {
   const { progress } = schedule;
   const { ahead, nextAt = Infinity, ranFrom = nextAt } = progress;
-  if (ahead === undefined || now < ahead.at || now - nextAt < MISSED_AFTER_MS) return progress;
+  if (ahead === undefined || now < ahead.at || now - nextAt < OCCURRENCE_MISSED_AFTER_MS)
+    return progress;
   return {
     ...progress,
     nextAt: ahead.until < endOf(schedule) ? ahead.until : undefined,

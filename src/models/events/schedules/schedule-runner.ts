@@ -20,19 +20,24 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
-import { ScheduleCorrector } from "./schedule-corrector.ts";
+import { ScheduleClockCorrector } from "./schedule-corrector.ts";
 import { prefixEnd, scheduleKey, scheduleKeyTopic, schedulesPrefix } from "../topics/rows.ts";
-import type { OccurrenceEvent, OccurrencesOutcome, Schedule, ScheduleInput } from "./schedule.ts";
+import type {
+  OccurrenceEvent,
+  OccurrencePublishOutcome,
+  Schedule,
+  ScheduleInput,
+} from "./schedule.ts";
 import {
   deleteSchedule,
   putSchedule,
   readNextScheduleRun,
-  publishExtraOccurrence,
+  publishManualRun,
   setSchedulePaused,
   publishDueOccurrences,
 } from "./schedules.ts";
 import type {
-  ExtraOccurrence,
+  ManualRunReceipt,
   ScheduleQuotaRefusal,
   ScheduleRef,
   NextScheduleRun,
@@ -65,7 +70,7 @@ export interface ScheduleRunnerOptions {
     tx: Transaction,
     events: readonly OccurrenceEvent[],
     topicId: number,
-  ) => OccurrencesOutcome;
+  ) => OccurrencePublishOutcome;
   /** Returns whether a schedule must wait for its previous event, `id`. See overlap-check.ts. */
   readonly isUnfinished: (tx: Transaction, key: Key, id: string) => boolean;
   /** Returns whether the topic is moving or has moved, so that its local rows must not be used. */
@@ -85,7 +90,7 @@ export interface ScheduleRunnerOptions {
 }
 
 /** The in-memory state of one schedule. */
-class Entry implements AlarmTarget {
+class ScheduleAlarmEntry implements AlarmTarget {
   readonly key: Key;
   nextAt: number | undefined;
   /** Whether the schedule is waiting or running, in which case its alarm must not be set. */
@@ -95,9 +100,9 @@ class Entry implements AlarmTarget {
    * does not count.
    */
   wokenAt = 0;
-  readonly #onWake: (entry: Entry) => void;
+  readonly #onWake: (entry: ScheduleAlarmEntry) => void;
 
-  constructor(key: Key, onWake: (entry: Entry) => void) {
+  constructor(key: Key, onWake: (entry: ScheduleAlarmEntry) => void) {
     this.key = key;
     this.#onWake = onWake;
   }
@@ -110,19 +115,19 @@ class Entry implements AlarmTarget {
 
 export class ScheduleRunner {
   readonly #options: ScheduleRunnerOptions;
-  readonly #entries = new Map<Key, Entry>();
+  readonly #entries = new Map<Key, ScheduleAlarmEntry>();
   /** The queue of due schedules. It is a set, so that a deleted schedule can be removed from it. */
-  readonly #waiting = new Set<Entry>();
+  readonly #waiting = new Set<ScheduleAlarmEntry>();
   #running = 0;
-  readonly #corrector: ScheduleCorrector;
+  readonly #corrector: ScheduleClockCorrector;
   /** The subscription to backward clock steps. It exists only while there are schedules. */
   #watch: Timer | undefined;
 
   constructor(options: ScheduleRunnerOptions) {
     this.#options = options;
-    this.#corrector = new ScheduleCorrector({
+    this.#corrector = new ScheduleClockCorrector({
       ...options,
-      onPlace: (place) => this.#setNextRun(place),
+      onPlace: (nextRun) => this.#setNextRun(nextRun),
       onError: (error) => this.#retryMs(error),
     });
   }
@@ -159,14 +164,14 @@ export class ScheduleRunner {
   /** Loads the schedules of a topic, or of all topics if `topicId` is undefined. */
   loadTopic(view: ReadView, topicId: number | undefined): void {
     const prefix = schedulesPrefix(topicId);
-    const places: NextScheduleRun[] = [];
+    const nextRuns: NextScheduleRun[] = [];
     for (const row of view.range(prefix, prefixEnd(prefix))) {
       if (this.#options.isClosed?.(scheduleKeyTopic(row[0])) === true) continue;
-      const place = readNextScheduleRun(row);
-      if (place !== undefined) places.push(place);
+      const nextRun = readNextScheduleRun(row);
+      if (nextRun !== undefined) nextRuns.push(nextRun);
     }
-    for (const place of places) this.#setNextRun(place);
-    this.#corrector.queueCheck(places);
+    for (const nextRun of nextRuns) this.#setNextRun(nextRun);
+    this.#corrector.queueCheck(nextRuns);
   }
 
   /** Creates or replaces a schedule; see putSchedule(). */
@@ -192,9 +197,9 @@ export class ScheduleRunner {
    * Publishes an extra event now, even if the schedule is paused. Throws NOT_FOUND if it is
    * unknown.
    */
-  runNow(tx: Transaction, name: ScheduleRef): ExtraOccurrence {
+  runNow(tx: Transaction, name: ScheduleRef): ManualRunReceipt {
     const { clock, onPublished: onRuns, publish } = this.#options;
-    const run = publishExtraOccurrence(tx, name, {
+    const run = publishManualRun(tx, name, {
       now: clock.now(),
       publish: (events) => publish(tx, events, name.topicId),
     });
@@ -224,7 +229,7 @@ export class ScheduleRunner {
   #setNextRun({ key, nextAt }: Pick<NextScheduleRun, "key" | "nextAt">): void {
     let entry = this.#entries.get(key);
     if (entry === undefined) {
-      entry = new Entry(key, (woken) => this.#onWake(woken));
+      entry = new ScheduleAlarmEntry(key, (woken) => this.#onWake(woken));
       this.#entries.set(key, entry);
       this.#watch ??= this.#options.clock.onSetBack(() => this.#clockSetBack());
     }
@@ -240,7 +245,7 @@ export class ScheduleRunner {
    * Sets the entry's alarm, unless the entry was removed, or is awake and will set it after its
    * run.
    */
-  #sleep(entry: Entry, at: number | undefined): void {
+  #sleep(entry: ScheduleAlarmEntry, at: number | undefined): void {
     if (entry.isAwake || this.#entries.get(entry.key) !== entry) return;
     if (at === undefined) this.#options.alarm.cancel(entry);
     else this.#options.alarm.set(entry, at);
@@ -258,7 +263,7 @@ export class ScheduleRunner {
     this.#watch = undefined;
   }
 
-  #onWake(entry: Entry): void {
+  #onWake(entry: ScheduleAlarmEntry): void {
     entry.isAwake = true;
     this.#waiting.add(entry);
     this.#runWaiting();
@@ -273,7 +278,7 @@ export class ScheduleRunner {
     }
   }
 
-  async #run(entry: Entry): Promise<void> {
+  async #run(entry: ScheduleAlarmEntry): Promise<void> {
     const { clock, execute, onPublished: onRuns } = this.#options;
     let retryAt: number | undefined;
     try {
@@ -299,7 +304,7 @@ export class ScheduleRunner {
   }
 
   /** Publishes the due occurrences and stores the progress. Returns the number of events. */
-  #step(tx: Transaction, entry: Entry): number {
+  #step(tx: Transaction, entry: ScheduleAlarmEntry): number {
     const { clock, publish, isUnfinished, onRefused } = this.#options;
     const topicId = scheduleKeyTopic(entry.key);
     if (this.#options.isClosed?.(topicId) === true) return 0;

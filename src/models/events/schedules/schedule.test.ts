@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../../base/errors.ts";
-import { extraOccurrenceEvent, occurrenceEvent, toScheduleDefinition } from "./schedule.ts";
+import { createManualRunEvent, createOccurrenceEvent, toScheduleDefinition } from "./schedule.ts";
 import type { ScheduleInput } from "./schedule.ts";
 
 const input: ScheduleInput = { topic: "t", name: "n", cron: "* * * * *", payload: "hello" };
@@ -76,9 +76,9 @@ test("toScheduleDefinition() reports that a payload is too large", () => {
   assert.throws(() => toScheduleDefinition(large), { code: "TOO_LARGE", message });
 });
 
-test("occurrenceEvent() is the same for the same instant, and due then without jitter", () => {
+test("createOccurrenceEvent() is the same for the same instant, and due then without jitter", () => {
   const schedule = toScheduleDefinition({ ...input, meta: { tag: "a" } });
-  assert.deepEqual(occurrenceEvent(schedule, 1_750_000_000_000), {
+  assert.deepEqual(createOccurrenceEvent(schedule, 1_750_000_000_000), {
     topic: "t",
     id: "n@1750000000000",
     at: 1_750_000_000_000,
@@ -88,22 +88,25 @@ test("occurrenceEvent() is the same for the same instant, and due then without j
   });
 });
 
-test("extraOccurrenceEvent() has a distinct id, which fits the length limit", () => {
+test("createManualRunEvent() has a distinct id, which fits the length limit", () => {
   const schedule = toScheduleDefinition({ ...input, name: "x".repeat(100), jitterMs: 9 });
   const now = 1_750_000_000_000;
-  const { id, at } = extraOccurrenceEvent(schedule, { now, number: 1e13 - 1 });
+  const { id, at } = createManualRunEvent(schedule, { now, number: 1e13 - 1 });
   assert.equal(id, `${schedule.name}@${now}-9999999999999`);
   assert.equal(id.length, 128);
   assert.equal(at, now);
 });
 
-test("occurrenceEvent() spreads runs over the jitter, evenly and always the same way", () => {
+test("createOccurrenceEvent() spreads runs over the jitter, evenly and always the same way", () => {
   const jitterMs = 9999;
   const schedule = toScheduleDefinition({ ...input, jitterMs });
   const delays = Array.from({ length: 5000 }, (_, run) => {
     const instant = 1_750_000_000_000 + run * 60_000;
-    assert.deepEqual(occurrenceEvent(schedule, instant), occurrenceEvent(schedule, instant));
-    return occurrenceEvent(schedule, instant).at - instant;
+    assert.deepEqual(
+      createOccurrenceEvent(schedule, instant),
+      createOccurrenceEvent(schedule, instant),
+    );
+    return createOccurrenceEvent(schedule, instant).at - instant;
   });
   assert.ok(delays.every((delay) => delay >= 0 && delay <= jitterMs));
   for (let tenth = 0; tenth < 10; tenth++) {

@@ -104,7 +104,7 @@ export interface OccurrenceEvent {
 }
 
 /** The outcome of publishing occurrences: the fields of PublishOutcome that schedules use. */
-export interface OccurrencesOutcome {
+export interface OccurrencePublishOutcome {
   /** The number of events that were stored, excluding duplicates. */
   readonly published: number;
   /** The partition and the offset of each occurrence's event. */
@@ -159,7 +159,10 @@ export function toScheduleDefinition(input: ScheduleInput): ScheduleDefinition {
 }
 
 /** Returns the event of the occurrence at `instant`. */
-export function occurrenceEvent(schedule: ScheduleDefinition, instant: number): OccurrenceEvent {
+export function createOccurrenceEvent(
+  schedule: ScheduleDefinition,
+  instant: number,
+): OccurrenceEvent {
   const { topic, name, payload, meta, jitterMs, priority = 0 } = schedule;
   const id = `${name}@${instant}`;
   const at = Math.min(instant + (jitterMs === 0 ? 0 : hashText(id) % (jitterMs + 1)), KEY_U48_MAX);
@@ -170,7 +173,7 @@ export function occurrenceEvent(schedule: ScheduleDefinition, instant: number): 
  * Returns the event that runSchedule() publishes at `now`. Its id cannot collide with a regular
  * occurrence, and `number` distinguishes events of the same millisecond.
  */
-export function extraOccurrenceEvent(
+export function createManualRunEvent(
   { topic, name, payload, meta, priority = 0 }: ScheduleDefinition,
   { now, number }: { readonly now: number; readonly number: number },
 ): OccurrenceEvent {

@@ -4,7 +4,12 @@ import { RowShard } from "../../../../test/support/row-shard.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { scheduleKey } from "../topics/rows.ts";
-import type { OccurrenceEvent, OccurrencesOutcome, Schedule, ScheduleInput } from "./schedule.ts";
+import type {
+  OccurrenceEvent,
+  OccurrencePublishOutcome,
+  Schedule,
+  ScheduleInput,
+} from "./schedule.ts";
 import {
   deleteSchedule,
   listSchedules,
@@ -47,7 +52,7 @@ function newShard() {
     /** Calls publishDueOccurrences() at `now`, and returns its result and the published events. */
     take: (now: number, name = "n", isUnfinished = (_id: string) => false) => {
       const events: OccurrenceEvent[] = [];
-      const publish = (due: readonly OccurrenceEvent[]): OccurrencesOutcome => {
+      const publish = (due: readonly OccurrenceEvent[]): OccurrencePublishOutcome => {
         return { published: events.push(...due), partition: [], offset: [] };
       };
       const options = { now, publish, isUnfinished };

@@ -16,7 +16,7 @@ import { encodeKeyU8 } from "../../../base/key.ts";
 import { timeZoneDataVersion } from "../../../ports/zone-rules.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { isSameRule, nextCronInstant } from "./cron.ts";
+import { isSameCronRule, nextCronInstant } from "./cron.ts";
 import {
   encodeJsonRowValue,
   prefixEnd,
@@ -24,14 +24,14 @@ import {
   scheduleKey,
   schedulesPrefix,
 } from "../topics/rows.ts";
-import { MISSED_AFTER_MS, DOWNTIME_MS_MAX } from "./due-occurrences.ts";
+import { OCCURRENCE_MISSED_AFTER_MS, PLAUSIBLE_DOWNTIME_MS_MAX } from "./due-occurrences.ts";
 import { deletePastRuns, recordPastRuns } from "./past-runs.ts";
-import type { PastRunRecord } from "./past-runs.ts";
-import { correctScheduleProgress, advanceSchedule } from "./schedule-progress.ts";
-import { extraOccurrenceEvent, occurrenceEvent, toScheduleDefinition } from "./schedule.ts";
+import type { StoredPastRun } from "./past-runs.ts";
+import { correctProgressForClock, advanceSchedule } from "./schedule-progress.ts";
+import { createManualRunEvent, createOccurrenceEvent, toScheduleDefinition } from "./schedule.ts";
 import type {
   OccurrenceEvent,
-  OccurrencesOutcome,
+  OccurrencePublishOutcome,
   Schedule,
   ScheduleDefinition,
   ScheduleInput,
@@ -66,11 +66,11 @@ export function putSchedule(
   const definition = toScheduleDefinition(input);
   const key = scheduleKey(topicId, input.name);
   const before = readStored(tx, key);
-  if (before !== undefined && !before.paused && isSameRule(before, definition)) {
-    const progress = correctScheduleProgress(before, { now, latest: tx.now });
+  if (before !== undefined && !before.paused && isSameCronRule(before, definition)) {
+    const progress = correctProgressForClock(before, { now, latest: tx.now });
     return writeSchedule(tx, key, { ...definition, progress });
   }
-  if (before !== undefined && !isSameRule(before, definition)) {
+  if (before !== undefined && !isSameCronRule(before, definition)) {
     recordPastRuns(tx, key, [{ kind: "other rule", at: now, value: 0 }]);
   }
   const paused = before?.paused ?? false;
@@ -143,9 +143,9 @@ export function readNextScheduleRun([key, value]: Row): NextScheduleRun | undefi
 }
 
 /** Publishes events as part of the operation, except those whose id is known. */
-type PublishOccurrences = (events: readonly OccurrenceEvent[]) => OccurrencesOutcome;
+type PublishOccurrences = (events: readonly OccurrenceEvent[]) => OccurrencePublishOutcome;
 
-interface TakeOptions {
+interface PublishDueOptions {
   readonly now: number;
   /**
    * The actual time of publishing, which is later than `now` if the schedule waited in the queue.
@@ -177,12 +177,12 @@ export interface ScheduleQuotaRefusal {
 export function publishDueOccurrences(
   tx: Transaction,
   key: Key,
-  { now, publishedAt = now, publish, isUnfinished }: TakeOptions,
+  { now, publishedAt = now, publish, isUnfinished }: PublishDueOptions,
 ): PublishedOccurrences | undefined {
   const schedule = readStored(tx, key);
   if (schedule === undefined) return undefined;
   const { occurrences, progress } = advanceSchedule(schedule, now);
-  let events = occurrences.map((instant) => occurrenceEvent(schedule, instant));
+  let events = occurrences.map((instant) => createOccurrenceEvent(schedule, instant));
   const { lastRun } = progress;
   const skipsOverlap = schedule.overlap === "skip";
   if (skipsOverlap) {
@@ -201,9 +201,10 @@ export function publishDueOccurrences(
   if (progress !== schedule.progress) {
     const last = skipsOverlap && run !== undefined ? { lastRun: run.id } : {};
     writeProgress(tx, key, { ...progress, ...last, runs: progress.runs + runs });
-    const notes = occurrences.map((at, index): PastRunRecord => {
+    const notes = occurrences.map((at, index): StoredPastRun => {
       const value = publishedAt - at;
-      const kind = error !== undefined ? "refused" : value < MISSED_AFTER_MS ? "ran" : "late";
+      const kind =
+        error !== undefined ? "refused" : value < OCCURRENCE_MISSED_AFTER_MS ? "ran" : "late";
       return { kind: index < events.length ? kind : "skipped", at, value };
     });
     recordPastRuns(tx, key, [
@@ -218,13 +219,13 @@ export function publishDueOccurrences(
 /**
  * Returns a note for the instants missed between `nextAt` and `end`, unless the clock was wrong.
  */
-function missedBefore(end: number, { nextAt: at = end, ahead }: ScheduleProgress): PastRunRecord[] {
-  const isMissed = at < end && end - at < DOWNTIME_MS_MAX && ahead === undefined;
+function missedBefore(end: number, { nextAt: at = end, ahead }: ScheduleProgress): StoredPastRun[] {
+  const isMissed = at < end && end - at < PLAUSIBLE_DOWNTIME_MS_MAX && ahead === undefined;
   return isMissed ? [{ kind: "missed", at, value: end - at }] : [];
 }
 
 /** The id, time and location of an event published by runSchedule(). */
-export interface ExtraOccurrence {
+export interface ManualRunReceipt {
   readonly id: string;
   readonly at: number;
   readonly partition: number;
@@ -234,11 +235,11 @@ export interface ExtraOccurrence {
 /**
  * Publishes an extra event of the schedule at `now`. Throws NOT_FOUND if the schedule is unknown.
  */
-export function publishExtraOccurrence(
+export function publishManualRun(
   tx: Transaction,
   { topicId, name }: ScheduleRef,
   { now, publish }: { readonly now: number; readonly publish: PublishOccurrences },
-): ExtraOccurrence {
+): ManualRunReceipt {
   const key = scheduleKey(topicId, name);
   const schedule = getStored(tx, key, name);
   const { progress } = schedule;
@@ -246,7 +247,7 @@ export function publishExtraOccurrence(
   // Try higher numbers until the event id is new. It is taken only if a schedule of this name was
   // deleted in the same millisecond.
   for (let number = runs; ; number++) {
-    const event = extraOccurrenceEvent(schedule, { now, number });
+    const event = createManualRunEvent(schedule, { now, number });
     const { published, partition, offset } = publish([event]);
     if (published === 0) continue;
     const last = schedule.overlap === "skip" ? { lastRun: event.id } : {};
@@ -260,7 +261,7 @@ export function publishExtraOccurrence(
  * Corrects a schedule's progress for the current clock and time zone database. Returns its next
  * occurrence, or undefined if there is no such schedule.
  */
-export function correctStoredSchedule(
+export function correctScheduleForClock(
   tx: Transaction,
   key: Key,
   now: number,
@@ -268,7 +269,7 @@ export function correctStoredSchedule(
   const schedule = readStored(tx, key);
   if (schedule === undefined) return undefined;
   const before = schedule.progress;
-  const progress = correctScheduleProgress(schedule, { now, latest: tx.now });
+  const progress = correctProgressForClock(schedule, { now, latest: tx.now });
   if (progress !== before || before.zones !== timeZoneDataVersion) writeProgress(tx, key, progress);
   return { key, nextAt: progress.nextAt, isZoned: true };
 }

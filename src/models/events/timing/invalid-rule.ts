@@ -7,7 +7,7 @@ const shownCharactersMax = 258;
 /**
  * Returns an INVALID_ARGUMENT error with the field, its value, the expected form and any reason.
  */
-export function invalidRuleError(
+export function invalidScheduleRuleError(
   field: string,
   value: unknown,
   { expected, reason }: { readonly expected: string; readonly reason?: string | undefined },

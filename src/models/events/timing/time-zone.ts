@@ -6,7 +6,7 @@
  */
 import { editDistance } from "../../../base/nearest-name.ts";
 import { findTimeZone, cityOfTimeZone } from "../../../base/time-zone.ts";
-import { didYouMean, invalidRuleError } from "./invalid-rule.ts";
+import { didYouMean, invalidScheduleRuleError } from "./invalid-rule.ts";
 
 /** The three-letter names that exist in the IANA database. */
 const abbreviations = /^(?:CET|EET|EST|GMT|HST|MET|MST|PRC|ROC|ROK|UCT|UTC|WET)$/i;
@@ -16,7 +16,7 @@ const abbreviations = /^(?:CET|EET|EST|GMT|HST|MET|MST|PRC|ROC|ROK|UCT|UTC|WET)$
  */
 export function checkTimeZone(timeZone: unknown): void {
   if (typeof timeZone === "string" && isTimeZone(timeZone)) return;
-  throw invalidRuleError("timeZone", timeZone, {
+  throw invalidScheduleRuleError("timeZone", timeZone, {
     expected: "a time zone of the IANA database, as Europe/Berlin or UTC",
     reason: typeof timeZone === "string" ? didYouMean(meantZone(timeZone)) : undefined,
   });

@@ -84,21 +84,21 @@ export class TimingWheel<T> {
     const known = this.#entries.get(item);
     if (known !== undefined) {
       if (known.at === at && known.slot !== inFiring) return;
-      this.#take(known);
+      this.#removeEntry(known);
       known.at = at;
       known.sequence = sequence;
-      return this.#place(known);
+      return this.#insertEntry(known);
     }
     const entry: Entry<T> = { item, at, sequence, slot: inFiring, index: 0 };
     this.#entries.set(item, entry);
-    this.#place(entry);
+    this.#insertEntry(entry);
   }
 
   /** Removes `item`, and returns whether it was scheduled. */
   cancel(item: T): boolean {
     const entry = this.#entries.get(item);
     if (entry === undefined) return false;
-    this.#take(entry);
+    this.#removeEntry(entry);
     return this.#entries.delete(item);
   }
 
@@ -123,7 +123,7 @@ export class TimingWheel<T> {
   expire(now: number, fire: (item: T) => void): void {
     assert(!this.#isFiring, "A fired item must not call expire()");
     assert(Number.isFinite(now), "Time must be a number of ms");
-    const due = this.#takeDue(now);
+    const due = this.#removeDue(now);
     if (due.length === 0) return;
     due.sort((a, b) => a.at - b.at || a.sequence - b.sequence);
     this.#isFiring = true;
@@ -135,7 +135,7 @@ export class TimingWheel<T> {
       }
     } finally {
       this.#isFiring = false;
-      for (const entry of due) if (this.#waitsToFire(entry)) this.#place(entry);
+      for (const entry of due) if (this.#waitsToFire(entry)) this.#insertEntry(entry);
     }
   }
 
@@ -147,17 +147,17 @@ export class TimingWheel<T> {
   }
 
   /** Moves the ring to `now`, and removes and returns the due entries. */
-  #takeDue(now: number): Entry<T>[] {
+  #removeDue(now: number): Entry<T>[] {
     const due: Entry<T>[] = [];
     const tick = this.#tickOf(now);
     if (tick >= this.#baseTick) this.#advance(tick, due);
-    else if (this.#baseTick - tick >= this.#ring.length) this.#turnBack(tick);
+    else if (this.#baseTick - tick >= this.#ring.length) this.#rewind(tick);
     const slot = this.#slotOf(this.#baseTick);
     const entries = this.#ring[slot] ?? [];
     for (let at = entries.length - 1; at >= 0; at--) {
       const entry = entries[at];
       if (entry === undefined || entry.at > now) continue;
-      this.#take(entry);
+      this.#removeEntry(entry);
       due.push(entry);
     }
     return due;
@@ -175,7 +175,7 @@ export class TimingWheel<T> {
       const entry = this.#overflow.peek();
       if (entry === undefined || this.#tickOf(entry.at) >= tick + slots) return;
       this.#overflow.remove(entry);
-      this.#place(entry);
+      this.#insertEntry(entry);
     }
   }
 
@@ -192,14 +192,14 @@ export class TimingWheel<T> {
   }
 
   /** Rebuilds the ring to start at `tick`, after the clock was set back by a revolution or more. */
-  #turnBack(tick: number): void {
+  #rewind(tick: number): void {
     const entries: Entry<T>[] = [];
     this.#emptySlots(0, this.#ring.length, entries);
     this.#baseTick = tick;
-    for (const entry of entries) this.#place(entry);
+    for (const entry of entries) this.#insertEntry(entry);
   }
 
-  #place(entry: Entry<T>): void {
+  #insertEntry(entry: Entry<T>): void {
     const tick = Math.max(this.#tickOf(entry.at), this.#baseTick);
     if (tick >= this.#baseTick + this.#ring.length) {
       entry.slot = inOverflow;
@@ -216,7 +216,7 @@ export class TimingWheel<T> {
   }
 
   /** Removes the entry from the ring or the overflow; one that is being fired is in neither. */
-  #take(entry: Entry<T>): void {
+  #removeEntry(entry: Entry<T>): void {
     const { slot, index } = entry;
     if (slot === inOverflow) this.#overflow.remove(entry);
     entry.slot = inFiring;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Block, blockSize, groupByDueTime, writeBlock } from "./block.ts";
+import { EventBlock, encodedBlockBytes, groupByDueTime, writeBlock } from "./block.ts";
 
 const u48 = fc.nat({ max: 2 ** 48 - 1 });
 const event = fc.record({
@@ -15,7 +15,7 @@ function write(events: readonly Event[], options: { createdAt: number; sameDue: 
   const bytes = Buffer.concat(events.map((each) => each.bytes));
   const ends = events.map((_, k) => sizeOf(events.slice(0, k + 1)));
   const { createdAt, sameDue } = options;
-  const into = Buffer.alloc(blockSize(events.length, sameDue, bytes.length));
+  const into = Buffer.alloc(encodedBlockBytes(events.length, sameDue, bytes.length));
   writeBlock(
     into,
     {
@@ -36,7 +36,7 @@ function sizeOf(events: readonly Event[]): number {
   return events.reduce((size, { bytes }) => size + bytes.length, 0);
 }
 
-test("Block reads what writeBlock() wrote, in any order", () => {
+test("EventBlock reads what writeBlock() wrote, in any order", () => {
   const input = fc.record({
     events: fc.array(event, { minLength: 1, maxLength: 12 }),
     createdAt: u48,
@@ -45,7 +45,7 @@ test("Block reads what writeBlock() wrote, in any order", () => {
   });
   fc.assert(
     fc.property(input, ({ events, createdAt, sameDue, reads }) => {
-      const block = new Block(write(events, { createdAt, sameDue }), 100);
+      const block = new EventBlock(write(events, { createdAt, sameDue }), 100);
       assert.deepEqual(
         [block.firstOffset, block.endOffset, block.count, block.createdAt, block.sameDue],
         [100, 100 + events.length, events.length, createdAt, sameDue],

@@ -21,7 +21,7 @@ const DUES_AT = 11;
 const REMOVED = 0x80000000;
 
 /** Events to be stored as one block: positions in a buffer and due times, in offset order. */
-export interface BlockSource {
+export interface EventBlockInput {
   readonly bytes: Buffer;
   readonly createdAt: number;
   readonly count: number;
@@ -45,12 +45,12 @@ export interface BlockEventRange {
 }
 
 /** Returns the encoded size of a block. */
-export function blockSize(count: number, sameDue: boolean, eventBytes: number): number {
+export function encodedBlockBytes(count: number, sameDue: boolean, eventBytes: number): number {
   return DUES_AT + 6 * (sameDue ? 1 : count) + 4 * count + eventBytes;
 }
 
-/** Writes a block into `into`, which has exactly blockSize() bytes. */
-export function writeBlock(into: Buffer, source: BlockSource, sameDue: boolean): void {
+/** Writes a block into `into`, which has exactly encodedBlockBytes() bytes. */
+export function writeBlock(into: Buffer, source: EventBlockInput, sameDue: boolean): void {
   const { count } = source;
   into[0] = sameDue ? SAME_DUE : 0;
   into.writeUInt32LE(count, 1);
@@ -73,7 +73,7 @@ export function writeBlock(into: Buffer, source: BlockSource, sameDue: boolean):
 /**
  * A read-only view of a block's row. Locating an event sums the lengths of the preceding events.
  */
-export class Block {
+export class EventBlock {
   readonly bytes: Buffer;
   readonly firstOffset: number;
   readonly count: number;

@@ -294,7 +294,7 @@ export class TopicCatalog {
       for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
         const row = decodeJsonRowValue<TopicRow>(value);
         const same = known.get(row.id);
-        const before = same !== undefined && isInPlace(same, row) ? same : undefined;
+        const before = same !== undefined && hasSamePlacement(same, row) ? same : undefined;
         if (before !== undefined) {
           before.settings = topicSettingsOfRow(row);
           before.isPaused = row.paused ?? false;
@@ -368,7 +368,7 @@ export class TopicCatalog {
   }
 }
 
-function isInPlace({ away, held }: Topic, row: TopicRow): boolean {
+function hasSamePlacement({ away, held }: Topic, row: TopicRow): boolean {
   return away === row.away && String(held) === String(row.held);
 }
 

@@ -4,7 +4,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { perPartitionPrefixes, prefixEnd } from "./rows.ts";
 
 /** Deletes the rows of all partitions that are not listed in `held`. */
-export function deleteOtherPartitions(
+export function deletePartitionsExcept(
   tx: Transaction,
   topicId: number,
   held: readonly number[],

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
-import { Block, blockSize, writeBlock } from "./block.ts";
-import { editBlock } from "./edited-block.ts";
+import { EventBlock, encodedBlockBytes, writeBlock } from "./block.ts";
+import { buildReplacementBlocks } from "./edited-block.ts";
 import type { BlockChange } from "./edited-block.ts";
 import { readScheduleTime } from "../messages/schedule-time.ts";
 
@@ -13,11 +13,11 @@ function event(k: number, payloadBytes: number): Buffer {
   return Buffer.concat([encodeBytesField(1, `id${k}`), encodeVarintField(2, 1000 + k), payload]);
 }
 
-function blockOf(events: readonly Buffer[], dueOf: (k: number) => number): Block {
+function blockOf(events: readonly Buffer[], dueOf: (k: number) => number): EventBlock {
   const bytes = Buffer.concat(events);
   const ends: number[] = [];
   for (const each of events) ends.push((ends.at(-1) ?? 0) + each.length);
-  const into = Buffer.alloc(blockSize(events.length, false, bytes.length));
+  const into = Buffer.alloc(encodedBlockBytes(events.length, false, bytes.length));
   writeBlock(
     into,
     {
@@ -31,24 +31,24 @@ function blockOf(events: readonly Buffer[], dueOf: (k: number) => number): Block
     },
     false,
   );
-  return new Block(into, 500);
+  return new EventBlock(into, 500);
 }
 
 /** Returns the bytes, due time and removed flag of every event after the change. */
 function changed(
-  block: Block,
+  block: EventBlock,
   positions: readonly number[],
   change: BlockChange,
 ): { events: unknown[]; pieces: number } {
   const isChanged = new Uint8Array(block.count);
   for (const position of positions) isChanged[position] = 1;
   const events: unknown[] = [];
-  const pieces = editBlock(block, isChanged, change);
+  const pieces = buildReplacementBlocks(block, isChanged, change);
   for (const piece of pieces) {
     assert.equal(piece.first, events.length);
     const into = Buffer.alloc(piece.size);
     writeBlock(into, piece, piece.sameDue);
-    const written = new Block(into, block.firstOffset + piece.first);
+    const written = new EventBlock(into, block.firstOffset + piece.first);
     assert.equal(written.createdAt, createdAt);
     for (let k = 0; k < written.count; k++) {
       const at = readScheduleTime(written.event(k), 0, written.length(k));
@@ -62,7 +62,7 @@ for (const [name, payloadBytes, pieces] of [
   ["small", 10, 1],
   ["large", 1500, 5],
 ] as const) {
-  test(`editBlock() of a ${name} block changes these events and no others`, () => {
+  test(`buildReplacementBlocks() of a ${name} block changes these events and no others`, () => {
     const events = Array.from({ length: 100 }, (_, k) => event(k, payloadBytes));
     const block = blockOf(events, (k) => 1000 + (k % 3));
     const expected = (k: number): unknown[] => {
@@ -82,10 +82,10 @@ for (const [name, payloadBytes, pieces] of [
   });
 }
 
-test("editBlock() stores equal due times once", () => {
+test("buildReplacementBlocks() stores equal due times once", () => {
   const block = blockOf([event(0, 1), event(1, 1)], () => 1000);
   const change = { kind: "reschedule", at: 8, due: 8 } as const;
-  const [piece] = editBlock(block, new Uint8Array([1, 1]), change);
+  const [piece] = buildReplacementBlocks(block, new Uint8Array([1, 1]), change);
   assert.equal(piece?.sameDue, true);
   assert.equal(piece?.due(0), 8);
 });

@@ -6,8 +6,8 @@
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Block, BlockSource } from "./block.ts";
-import { blockSize, writeBlock } from "./block.ts";
+import type { EventBlock, EventBlockInput } from "./block.ts";
+import { encodedBlockBytes, writeBlock } from "./block.ts";
 import type { Partition } from "./partition.ts";
 import { withScheduleTime } from "../messages/schedule-time.ts";
 
@@ -26,7 +26,7 @@ export type BlockChange =
     };
 
 /** A new block that replaces a range of the old block's events. */
-export interface BlockPiece extends BlockSource {
+export interface ReplacementBlock extends EventBlockInput {
   /** The position of the piece's first event in the old block. */
   readonly first: number;
   readonly sameDue: boolean;
@@ -35,12 +35,16 @@ export interface BlockPiece extends BlockSource {
 }
 
 /** Returns the blocks that replace `block`. `isChanged` is 1 at each position to change. */
-export function editBlock(block: Block, isChanged: Uint8Array, change: BlockChange): BlockPiece[] {
+export function buildReplacementBlocks(
+  block: EventBlock,
+  isChanged: Uint8Array,
+  change: BlockChange,
+): ReplacementBlock[] {
   const layout = layOut(block, isChanged, change);
   const dueOf = (k: number): number => {
     return change.kind === "reschedule" && isChanged[k] === 1 ? change.due : block.due(k);
   };
-  const pieces: BlockPiece[] = [];
+  const pieces: ReplacementBlock[] = [];
   const bytesMax = layout.eventBytes > BLOCK_BYTES_MAX ? PIECE_BYTES : Number.POSITIVE_INFINITY;
   for (let first = 0; first < block.count;) {
     let end = first;
@@ -57,7 +61,7 @@ export function editBlock(block: Block, isChanged: Uint8Array, change: BlockChan
       first,
       count,
       sameDue,
-      size: blockSize(count, sameDue, eventBytes),
+      size: encodedBlockBytes(count, sameDue, eventBytes),
       bytes: layout.bytes,
       createdAt: block.createdAt,
       start: (k) => layout.start(from + k),
@@ -71,18 +75,18 @@ export function editBlock(block: Block, isChanged: Uint8Array, change: BlockChan
 }
 
 /** Applies the change to a block and stores the resulting blocks. */
-export function replaceBlock(
+export function editAndStoreBlock(
   tx: Transaction,
   partition: Partition,
   edit: {
-    readonly block: Block;
+    readonly block: EventBlock;
     readonly isChanged: Uint8Array;
     readonly change: BlockChange;
   },
 ): void {
   const { block, isChanged, change } = edit;
   let added = -block.bytes.length;
-  for (const piece of editBlock(block, isChanged, change)) {
+  for (const piece of buildReplacementBlocks(block, isChanged, change)) {
     const key = partition.blocksPrefix + encodeKeyU48(block.firstOffset + piece.first);
     writeBlock(tx.reserve(key, piece.size), piece, piece.sameDue);
     added += piece.size;
@@ -108,7 +112,7 @@ interface Layout {
   length(position: number): number;
 }
 
-function layOut(block: Block, isChanged: Uint8Array, change: BlockChange): Layout {
+function layOut(block: EventBlock, isChanged: Uint8Array, change: BlockChange): Layout {
   const starts = new Int32Array(block.count);
   const lengths = new Int32Array(block.count);
   const parts: Buffer[] = [block.bytes];

@@ -30,7 +30,7 @@ export function findFiredSpan(
   // Start at the first row that fired at or after the event's due time. No event fires before it is
   // due, and rows are in firing order.
   const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
-  const from = firstSequenceSince(view, partition, { ...log, time: event.due });
+  const from = firstSequenceFiredSince(view, partition, { ...log, time: event.due });
   const found = searchBacklog(view, partition, { event, from });
   if (found !== undefined) return found;
   // Fall back to a full scan, because after a clock step the due times may be in any order.
@@ -96,7 +96,7 @@ function startsAfter(row: Row, event: FiredEventKey): boolean {
 /**
  * Returns the sequence number, within [low, high], of the first row that fired at or after `time`.
  */
-export function firstSequenceSince(
+export function firstSequenceFiredSince(
   view: ReadView,
   partition: Partition,
   search: { readonly time: number; readonly low: number; readonly high: number },

@@ -7,7 +7,7 @@ import {
   appendFiredLog,
   trimFiredRow,
   firedRowEndSequence,
-  firedRowSpans,
+  decodeFiredRowSpans,
   firedRowMinScheduleTime,
   firedRowTime,
   firstFiredSequence,
@@ -45,7 +45,7 @@ test("appendFiredLog() numbers events in the order in which they fire", () => {
   assert.deepEqual(append([{ due: 9, offset: 0, count: 1 }]), [
     { sequence: 5, due: 9, offset: 0, count: 1 },
   ]);
-  assert.deepEqual(firedRowSpans(row(0)), runsFired);
+  assert.deepEqual(decodeFiredRowSpans(row(0)), runsFired);
   assert.deepEqual([firedRowEndSequence(row(0)), firedRowEndSequence(row(1))], [5, 6]);
   assert.deepEqual([firedRowTime(row(0)), firedRowMinScheduleTime(row(0))], [77, 0]);
 });
@@ -69,7 +69,7 @@ test("trimFiredRow() keeps the last spans with their sequences and times", () =>
   append();
   store.now = shardTimeMs(99);
   store.run((tx) => trimFiredRow(tx, partition, { row: row(0), keep: 1 }));
-  assert.deepEqual(firedRowSpans(row(0)), runsFired.slice(1));
+  assert.deepEqual(decodeFiredRowSpans(row(0)), runsFired.slice(1));
   assert.deepEqual([firedRowEndSequence(row(0)), firedRowTime(row(0))], [5, 77]);
   assert.equal(firstFiredSequence(store, partition), 3);
   store.run((tx) => trimFiredRow(tx, partition, { row: row(0), keep: 0 }));
@@ -82,7 +82,7 @@ test("trimFiredRow() cuts inside a span", () => {
   append();
   store.run((tx) => trimFiredRow(tx, partition, { row: row(0), keep: 2, skip: 2 }));
   const rest = { sequence: 2, due: 50, offset: 12, count: 1 };
-  assert.deepEqual(firedRowSpans(row(0)), [rest, runsFired[1]]);
+  assert.deepEqual(decodeFiredRowSpans(row(0)), [rest, runsFired[1]]);
   assert.deepEqual([firstFiredSequence(store, partition), firedRowEndSequence(row(0))], [2, 5]);
 });
 

@@ -60,10 +60,14 @@ export function appendFiredLog(
 /**
  * Trims a row to its last `keep` spans, minus their first `skip` events. Deletes it if `keep` is 0.
  */
-export function trimFiredRow(tx: Transaction, partition: Partition, cut: FiredRowTrim): void {
+export function trimFiredRow(
+  tx: Transaction,
+  partition: Partition,
+  cut: FiredRowTrimOptions,
+): void {
   const [key, value] = cut.row;
   tx.delete(key);
-  const rest = cut.keep === 0 ? [] : firedRowSpans(cut.row).slice(-cut.keep);
+  const rest = cut.keep === 0 ? [] : decodeFiredRowSpans(cut.row).slice(-cut.keep);
   const [first] = rest;
   if (first === undefined) return;
   const size = SPANS_AT + SPAN_BYTES * rest.length;
@@ -77,7 +81,7 @@ export function trimFiredRow(tx: Transaction, partition: Partition, cut: FiredRo
   into.writeUInt32LE(first.count - skip, SPANS_AT + 12);
 }
 
-export interface FiredRowTrim {
+export interface FiredRowTrimOptions {
   readonly row: Row;
   readonly keep: number;
   readonly skip?: number;
@@ -130,7 +134,7 @@ export function findSpanInFiredRow([key, value]: Row, wanted: number): FiredSpan
 }
 
 /** Decodes the spans of a fired log row. */
-export function firedRowSpans([key, value]: Row): FiredSpan[] {
+export function decodeFiredRowSpans([key, value]: Row): FiredSpan[] {
   const bytes = asBuffer(value);
   const spans: FiredSpan[] = [];
   let sequence = firedKeySequence(key);
@@ -154,9 +158,12 @@ export function readFiredLog(
 ): FiredSpan[] {
   const spans: FiredSpan[] = [];
   let events = 0;
-  for (const row of view.range(firedRowKeyAt(view, partition, range.from), partition.firedEnd)) {
+  for (const row of view.range(
+    firedRowKeyForSequence(view, partition, range.from),
+    partition.firedEnd,
+  )) {
     if (firedKeySequence(row[0]) >= range.to || events >= range.eventsMax) break;
-    for (const span of firedRowSpans(row)) {
+    for (const span of decodeFiredRowSpans(row)) {
       const cut = cutSpan(span, range.from, range.to);
       if (cut === undefined) continue;
       spans.push(cut);
@@ -169,7 +176,11 @@ export function readFiredLog(
 /**
  * Returns the key of the row that contains `sequence`, or the key at which such a row would start.
  */
-export function firedRowKeyAt(view: ReadView, partition: Partition, sequence: number): string {
+export function firedRowKeyForSequence(
+  view: ReadView,
+  partition: Partition,
+  sequence: number,
+): string {
   const key = partition.firedPrefix + encodeKeyU48(sequence);
   const upTo = partition.firedPrefix + encodeKeyU48(sequence + 1);
   for (const row of view.range(partition.firedPrefix, upTo, { reverse: true, limit: 1 })) {

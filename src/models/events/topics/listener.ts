@@ -2,7 +2,7 @@
  * Defines the callbacks through which the events model reports metrics and warnings. They run on
  * hot paths and must never throw.
  */
-export interface EventsListener {
+export interface EventMetricsListener {
   delivered(events: number): void;
   acknowledged(events: number): void;
   /** Counts events that a consumer rejected or that timed out. */

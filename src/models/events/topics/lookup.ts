@@ -1,20 +1,24 @@
 /** Finds stored events by offset. */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Block } from "./block.ts";
+import { EventBlock } from "./block.ts";
 import { blockKeyOffset } from "./rows.ts";
-import { findIdRange } from "../messages/stored-event.ts";
+import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { Partition } from "./partition.ts";
 
 /** Returns the block that contains `offset`, or undefined if it was removed or never written. */
-export function findBlock(view: ReadView, partition: Partition, offset: number): Block | undefined {
+export function findBlock(
+  view: ReadView,
+  partition: Partition,
+  offset: number,
+): EventBlock | undefined {
   const key = partition.blocksPrefix + encodeKeyU48(offset);
   // The offset is usually the first of its block, and a point read is cheaper than a range read.
   const exact = view.get(key);
-  if (exact !== undefined) return new Block(exact, offset);
+  if (exact !== undefined) return new EventBlock(exact, offset);
   const newest = { reverse: true, limit: 1 };
   for (const [found, value] of view.range(partition.blocksPrefix, key, newest)) {
-    const block = new Block(value, blockKeyOffset(found));
+    const block = new EventBlock(value, blockKeyOffset(found));
     return offset < block.endOffset ? block : undefined;
   }
   return undefined;
@@ -46,7 +50,7 @@ export function findStoredEvent(
   if (length === 0) return undefined;
   const start = block.start(position);
   const end = start + length;
-  const id = findIdRange(block.bytes, start, end);
+  const id = findEventIdByteRange(block.bytes, start, end);
   const { bytes, createdAt } = block;
   const due = block.due(position);
   const isRemoved = block.isRemoved(position);

@@ -6,7 +6,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { PartitionTopic } from "./partition.ts";
 
 /** A note about the outcome of one attempt. */
-export interface AttemptNote {
+export interface AttemptHistoryEntry {
   /** The outcome. "dead" means that the last allowed attempt failed. */
   readonly kind: "acknowledged" | "failed" | "postponed" | "dead";
   readonly group: string;
@@ -20,32 +20,35 @@ export interface AttemptNote {
   readonly nextAt?: number | undefined;
 }
 
-export type HistoryNote =
-  | AttemptNote
+export type EventHistoryEntry =
+  | AttemptHistoryEntry
   | { readonly kind: "cancelled" }
   | { readonly kind: "moved"; readonly from: number; readonly to: number }
   /** A change of a dead letter. */
   | { readonly kind: "redriven" | "purged"; readonly group: string };
 
 /** A note together with its time in Unix ms. */
-export type TimedHistoryNote = HistoryNote & { readonly time: number };
+export type TimedEventHistoryEntry = EventHistoryEntry & { readonly time: number };
 
-export interface EventWithNote {
+export interface EventWithHistoryEntry {
   readonly topic: PartitionTopic;
   /** The encoded Event message. */
   readonly event: Uint8Array;
-  readonly note: HistoryNote;
+  readonly note: EventHistoryEntry;
 }
 
 /** Receives the history notes that operations on events produce. */
 export interface HistoryRecorder {
-  note(tx: Transaction, noted: EventWithNote): void;
+  note(tx: Transaction, noted: EventWithHistoryEntry): void;
 }
 
 /**
  * Returns the note for a reschedule from `from` to `to`, or for a cancellation if `to` is
  * undefined.
  */
-export function createChangeNote(from: number, to: number | undefined): HistoryNote {
+export function createCancelOrRescheduleEntry(
+  from: number,
+  to: number | undefined,
+): EventHistoryEntry {
   return to === undefined ? { kind: "cancelled" } : { kind: "moved", from, to };
 }

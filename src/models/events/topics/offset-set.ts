@@ -36,11 +36,11 @@ export class OffsetSet {
     const order = (this.#order ??= Float64Array.from(this.#chunks.keys()).sort());
     const bit = from % CHUNK_OFFSETS;
     const number = (from - bit) / CHUNK_OFFSETS;
-    let place = lowerBound(order, number);
-    let start = order[place] === number ? bit : 0;
-    for (; place < order.length; place++, start = 0) {
-      const found = nextBit(this.#chunk(order[place] as number), start);
-      if (found >= 0) return (order[place] as number) * CHUNK_OFFSETS + found;
+    let orderIndex = lowerBound(order, number);
+    let start = order[orderIndex] === number ? bit : 0;
+    for (; orderIndex < order.length; orderIndex++, start = 0) {
+      const found = nextBit(this.#chunk(order[orderIndex] as number), start);
+      if (found >= 0) return (order[orderIndex] as number) * CHUNK_OFFSETS + found;
     }
     return -1;
   }

@@ -15,7 +15,7 @@ const ENTRY_BYTES = 16;
 type Listed = Pick<DecodedEvent, "topic" | "id" | "payload" | "meta">;
 
 /** Returns an upper bound of the event's size in a response. */
-export function eventResponseBytes({ topic, id, payload, meta }: Listed): number {
+export function estimateEventResponseBytes({ topic, id, payload, meta }: Listed): number {
   let bytes = ITEM_BYTES + payload.length + Buffer.byteLength(topic) + Buffer.byteLength(id);
   for (const key of Object.keys(meta)) {
     bytes += ENTRY_BYTES + Buffer.byteLength(key) + Buffer.byteLength(meta[key] as string);

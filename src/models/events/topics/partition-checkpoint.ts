@@ -5,7 +5,7 @@
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Block } from "./block.ts";
+import { EventBlock } from "./block.ts";
 import { firedRowEndSequence } from "./fired.ts";
 import type { Partition } from "./partition.ts";
 import {
@@ -42,7 +42,7 @@ export function loadPartition(view: ReadView, partition: Partition): void {
   partition.dueTally = undefined;
   const { blocksPrefix, blocksEnd, firedPrefix, firedEnd } = partition;
   for (const [key, block] of view.range(blocksPrefix + encodeKeyU48(row.counted), blocksEnd)) {
-    partition.nextOffset = new Block(block, blockKeyOffset(key)).endOffset;
+    partition.nextOffset = new EventBlock(block, blockKeyOffset(key)).endOffset;
     partition.bytes += block.length;
   }
   for (const fired of view.range(firedPrefix, firedEnd, { reverse: true, limit: 1 })) {
@@ -62,7 +62,7 @@ export function readPartitionEndOffset(view: ReadView, partition: Partition): nu
   const value = view.get(partitionKey(topic.id, number));
   const counted = value === undefined ? 0 : decodeJsonRowValue<PartitionRow>(value).counted;
   for (const [key, row] of view.range(blocksPrefix, blocksEnd, { reverse: true, limit: 1 })) {
-    return Math.max(counted, new Block(row, blockKeyOffset(key)).endOffset);
+    return Math.max(counted, new EventBlock(row, blockKeyOffset(key)).endOffset);
   }
   return counted;
 }

@@ -6,7 +6,7 @@
 import { ServerInterceptingCall, ServerListenerBuilder } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServiceDefinition } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
-import { FieldReader } from "../../../models/events/messages/field-reader.ts";
+import { ProtobufFieldReader } from "../../../models/events/messages/field-reader.ts";
 import { toGrpcStatus } from "./grpc-status.ts";
 
 /** The maximum number of top-level fields in a request. It exceeds the limit of every list. */
@@ -45,7 +45,7 @@ export const fieldLimitInterceptor: ServerInterceptor = (_method, call) => {
 };
 
 function hasTooMany(bytes: Buffer): boolean {
-  const reader = new FieldReader().over(bytes, 0, bytes.length);
+  const reader = new ProtobufFieldReader().over(bytes, 0, bytes.length);
   try {
     for (let fields = 0; reader.next(); fields++) if (fields >= FIELDS_MAX) return true;
   } catch {

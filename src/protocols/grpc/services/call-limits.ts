@@ -8,7 +8,7 @@ import { isBytes } from "../../../base/any-realm.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { LimitEnforcer, RequestSender } from "../../../engine/limits/limits.ts";
 import { ConnectionLimitSlot } from "../../../engine/limits/counted-connection.ts";
-import { FieldReader } from "../../../models/events/messages/field-reader.ts";
+import { ProtobufFieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 
 /** Rpcs whose handlers call admitRequest(). */
@@ -122,7 +122,7 @@ export function admitRequest(
 export function countPublishedEvents(method: string, request: object): number {
   if (method === "Publish" || method === "RunSchedule") return 1;
   if (!method.startsWith("Publish") || !isBytes(request)) return 0;
-  const reader = new FieldReader().over(request, 0, request.length);
+  const reader = new ProtobufFieldReader().over(request, 0, request.length);
   let events = 0;
   try {
     while (reader.next()) if (reader.field === 1) events++;

@@ -5,7 +5,10 @@
  */
 import type { Schedule } from "../../../engine/events/events-api.ts";
 import { resolvePageLimit, throwInvalidPageToken } from "../../../engine/common/page.ts";
-import { PageByteBudget, eventResponseBytes } from "../../../models/events/topics/page-size.ts";
+import {
+  PageByteBudget,
+  estimateEventResponseBytes,
+} from "../../../models/events/topics/page-size.ts";
 import { scheduleMessage } from "../messages/convert-messages.ts";
 import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/messages.ts";
 
@@ -55,5 +58,5 @@ function sortKeyFromToken(token: string): string {
 }
 
 function scheduleBytes(schedule: Schedule): number {
-  return eventResponseBytes({ ...schedule, id: schedule.name }) + SCHEDULE_OVERHEAD_BYTES;
+  return estimateEventResponseBytes({ ...schedule, id: schedule.name }) + SCHEDULE_OVERHEAD_BYTES;
 }

@@ -19,7 +19,7 @@ import type { Account } from "../../../engine/auth/users.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
-import { checkToken } from "../../../models/commits/commit-tokens.ts";
+import { checkCommitToken } from "../../../models/commits/commit-tokens.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { admitRequest, countPublishedEvents } from "./call-limits.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
@@ -153,7 +153,7 @@ async function run(
       return conversation.rollback();
     case "commit": {
       const token = keyFromBytes(bytesOf(args.bytes(0)));
-      checkToken(token);
+      checkCommitToken(token);
       cursors.close();
       return conversation.commit(token);
     }

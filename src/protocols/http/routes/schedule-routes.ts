@@ -4,7 +4,7 @@ import type { Schedule, ScheduleInput } from "../../../engine/events/events-api.
 import { SCHEDULES_PER_RUNS_PAGE_MAX } from "../../../engine/monitor/schedule-lists.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
-import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
+import { CRON_PREVIEW_INSTANTS_MAX } from "../../../models/events/schedules/cron.ts";
 import { scheduleRunOutcomes } from "../../../models/events/schedules/past-runs.ts";
 import { SCHEDULE_NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import {
@@ -151,7 +151,9 @@ const previewSchedule = defineRoute({
   query: object({
     cron: cronExpressionSchema,
     timeZone: optional(string({ description: "IANA time zone; default UTC" })),
-    count: optional(integer({ description: "Default 10", minimum: 1, maximum: PREVIEW_COUNT_MAX })),
+    count: optional(
+      integer({ description: "Default 10", minimum: 1, maximum: CRON_PREVIEW_INSTANTS_MAX }),
+    ),
     from: optional(timeSchema("run times after it; default now")),
     startAt: optional(timeSchema("no run before")),
     endAt: optional(timeSchema("no run at or after")),

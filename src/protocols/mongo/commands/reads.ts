@@ -13,7 +13,7 @@ import { makeCollation } from "../../../mql/make-collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { cappedLimits } from "../../../models/documents/capped.ts";
+import { parseCappedLimits } from "../../../models/documents/capped.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { collectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
@@ -43,7 +43,7 @@ async function tail({ client, context }: CommandCall, request: FindRequest): Pro
   if (info === undefined || (await documents.stats(context, bucket)).documents === 0) {
     return new ArrayBatchSource([]);
   }
-  if (cappedLimits(info.options) === undefined) {
+  if (parseCappedLimits(info.options) === undefined) {
     const text = "tailable cursor requested on non capped collection";
     throw mqlError("BadValue", `error processing query: ${text}`);
   }

@@ -7,8 +7,8 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexInfo } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import {
-  partsOfSearchIndex,
-  searchIndexesIn,
+  backingIndexesOfSearchIndex,
+  groupIntoSearchIndexes,
 } from "../../../models/documents/vector/search-index.ts";
 import type { SearchIndex } from "../../../models/documents/vector/search-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -24,7 +24,7 @@ function searchIndexesOf(call: CommandCall, bucket: string): readonly SearchInde
   const { client, context } = call;
   const { documents } = client.server;
   if (documents.findBucket(context, bucket) === undefined) return [];
-  return searchIndexesIn(documents.listIndexes(context, bucket));
+  return groupIntoSearchIndexes(documents.listIndexes(context, bucket));
 }
 
 /**
@@ -50,7 +50,7 @@ async function createSearchIndexes(call: CommandCall): Promise<BsonDocument> {
   const parts = specs.flatMap(({ name, definition }) => {
     const there = known.get(name);
     known.set(name, definition);
-    if (there === undefined) return partsOfSearchIndex(name, definition);
+    if (there === undefined) return backingIndexesOfSearchIndex(name, definition);
     if (areEqual(there, definition)) return [];
     throw mqlError(68, `Search index '${name}' already exists with another definition`, {
       kind: "ALREADY_EXISTS",
@@ -93,7 +93,7 @@ async function updateSearchIndex(call: CommandCall): Promise<BsonDocument> {
   const { name, definition: before } = namedIndex(call, bucket);
   const definition = args.document("definition") ?? args.missing("definition");
   if (!areEqual(before, definition)) {
-    const parts = partsOfSearchIndex(name, definition);
+    const parts = backingIndexesOfSearchIndex(name, definition);
     await client.server.documents.beginIndexes(context, bucket, parts);
   }
   return new Map();

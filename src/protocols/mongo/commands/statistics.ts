@@ -5,7 +5,7 @@ import { validateCollectionAction } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { andThen, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { cappedLimits } from "../../../models/documents/capped.ts";
+import { parseCappedLimits } from "../../../models/documents/capped.ts";
 import type { BucketCheckResult } from "../../../models/documents/check-bucket.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -54,7 +54,7 @@ export async function collectionStatistics(
   if (info !== undefined && isViewInfo(info))
     throw notSupportedOnViewError(`${call.args.database}.${bucket}`);
   const { documents, bytes, indexes } = await statsOf(call, bucket);
-  const limits = info && cappedLimits(info.options);
+  const limits = info && parseCappedLimits(info.options);
   const indexBytes = indexes.reduce((sum, index) => sum + index.bytes, 0);
   const sizes = indexes.map((index) => [index.name, scaled(index.bytes, scale)] as const);
   return bsonDocumentFromFields({

@@ -12,7 +12,7 @@ import type { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
-import { checkToken, recordCommitted } from "../../../models/commits/commit-tokens.ts";
+import { checkCommitToken, recordTokenCommitted } from "../../../models/commits/commit-tokens.ts";
 import { versionOfStamp } from "../../../shard/stamps.ts";
 import type { RespClient } from "../command.ts";
 import { MultiQueue } from "../multi-queue.ts";
@@ -184,7 +184,7 @@ function storeExecToken(session: Session, token: Key | undefined): Uint8Array {
     if (session.transaction !== undefined) {
       throw new ReplyError("ERR COMMIT TOKEN inside MULTI is not allowed within a transaction");
     }
-    return session.write((tx) => recordCommitted(tx, token));
+    return session.write((tx) => recordTokenCommitted(tx, token));
   } catch (error) {
     throw new TransactionAbortError(errorText(error));
   }
@@ -281,7 +281,7 @@ function commitOptions(args: readonly Buffer[]): CommitOptions {
     if (value === undefined) throw syntaxError();
     if (name === "TOKEN" && options.token === undefined) {
       const token = keyFromBytes(value);
-      checkToken(token);
+      checkCommitToken(token);
       options = { ...options, token };
     } else if (name === "RETURNING" && options.returning === undefined) {
       options = { ...options, returning: returningOf(value) };

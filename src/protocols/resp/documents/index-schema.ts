@@ -10,9 +10,9 @@ import { describeValidNames } from "../../../base/invalid-argument.ts";
 import { bsonTypes, isArray, isDocument, isInt32 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexRequest } from "../../../engine/documents/documents-api.ts";
-import { vectorDistances } from "../../../models/documents/vector/distance.ts";
-import { vectorIndexRequest } from "../../../models/documents/vector/vector-index.ts";
-import type { VectorDistance } from "../../../models/documents/vector/distance.ts";
+import { vectorDistanceMetrics } from "../../../models/documents/vector/distance.ts";
+import { toGenericIndexDefinition } from "../../../models/documents/vector/vector-index.ts";
+import type { VectorDistanceMetric } from "../../../models/documents/vector/distance.ts";
 import { ReplyError } from "../reply-error.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
 import { bucketTypeName } from "./bucket-errors.ts";
@@ -254,9 +254,9 @@ function vectorRequest(schema: BsonDocument): RequestedIndex {
     throw new ReplyError(`ERR Vector index 'dimensions' must be >= 1, got ${dimensions}`);
   }
   if (distance === null) throw new ReplyError("ERR Vector index 'distance' cannot be null");
-  const known = vectorDistances.find((each) => each === String(distance).toLowerCase());
+  const known = vectorDistanceMetrics.find((each) => each === String(distance).toLowerCase());
   if (known === undefined) throw new ReplyError(`ERR Unknown distance: ${String(distance)}`);
-  return vectorIndexRequest({
+  return toGenericIndexDefinition({
     name: nameOf(schema) ?? vectorName(field, dimensions, known),
     field,
     dimensions,
@@ -264,6 +264,6 @@ function vectorRequest(schema: BsonDocument): RequestedIndex {
   });
 }
 
-function vectorName(field: string, dimensions: number, distance: VectorDistance): string {
+function vectorName(field: string, dimensions: number, distance: VectorDistanceMetric): string {
   return `selector:${field}.dimensions:${dimensions}.distance:${distance.toUpperCase()}`;
 }

@@ -4,7 +4,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexInfo, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
-import { vectorIndexOf } from "../../../models/documents/vector/vector-index.ts";
+import { vectorIndexDefinitionOf } from "../../../models/documents/vector/vector-index.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -153,7 +153,7 @@ const states = { building: "BUILDING", ready: "READY", failed: "FAILED" } as con
 function factsOf(index: IndexInfo): ReplyFields {
   const { id, key, state, isUnique = false, collation } = index;
   const status = states[state];
-  const vector = vectorIndexOf(index);
+  const vector = vectorIndexDefinitionOf(index);
   if (vector !== undefined) {
     const { field: selector, dimensions, distance } = vector;
     const about = { dimensions, distance: distance.toUpperCase() };

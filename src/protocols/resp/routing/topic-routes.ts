@@ -2,7 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import { unverifiedDeliveryOrigin } from "../../../models/events/groups/delivery-id.ts";
+import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import { isRemoteTopic } from "../../../sharding/topics/topic-locations.ts";
@@ -134,7 +134,9 @@ export function moveTopicsToMetaShard(
   const topics = commands.filter(changesEvents).flatMap(({ spec, args }) => {
     if (topicCommands.has(spec.name))
       return id === undefined ? [] : places.find(id, String(args[0]));
-    return args.map((each) => places.byId(unverifiedDeliveryOrigin(String(each))?.topicId ?? 0));
+    return args.map((each) =>
+      places.byId(decodeUnverifiedTopicPartition(String(each))?.topicId ?? 0),
+    );
   });
   const away = topics.flatMap((topic) => (topic && isRemoteTopic(topic) ? topic : []));
   // If a topic cannot be moved, the whole transaction fails later.

@@ -5,9 +5,9 @@
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import { skipErrorStatsFieldName } from "../../../engine/scripts/redis-library.ts";
 import { chargeAllocation } from "../../../lua/runtime/meter.ts";
-import { toNumber } from "../../../lua/runtime/numbers.ts";
+import { coerceToLuaNumber } from "../../../lua/runtime/numbers.ts";
 import { STRING_OVERHEAD_BYTES } from "../../../lua/runtime/operators.ts";
-import { Table, tableOf } from "../../../lua/runtime/values.ts";
+import { Table, tableFromFields } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 
 const CR = 0x0d;
@@ -42,7 +42,7 @@ function read(input: Input): Value {
     case "#":
       return decodeLatin1(bytes, at + 1, end) === "t";
     case ",":
-      return new Table().set("double", toNumber(decodeLatin1(bytes, at + 1, end)));
+      return new Table().set("double", coerceToLuaNumber(decodeLatin1(bytes, at + 1, end)));
     case "(":
       return new Table().set("big_number", decodeLatin1(bytes, at + 1, end));
     default:
@@ -57,7 +57,7 @@ function readBody(input: Input, type: string, length: number): Value {
     const text = decodeLatin1(input.bytes, input.at, input.at + length);
     input.at += length + 2;
     if (type === "$") return text;
-    const verbatim = tableOf({ format: text.slice(0, 3), string: text.slice(4) });
+    const verbatim = tableFromFields({ format: text.slice(0, 3), string: text.slice(4) });
     return new Table().set("verbatim_string", verbatim);
   }
   const table = new Table();
