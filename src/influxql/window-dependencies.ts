@@ -8,14 +8,14 @@
  *   - A series without points for longer than the maximum gap is treated as starting over.
  *   - Functions that depend on all earlier values, like cumulative_sum(), restart in each period.
  */
-import { DAY_NS, HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
+import { DAY_NS, HOUR_NS_BIGINT } from "../models/series/catalog/series-time.ts";
 import type { Call, SelectStatement, Source } from "./ast.ts";
 import { functionLookbackOf } from "./functions/function-lookback.ts";
 import { maxWindowLengthNs } from "./select/compile/windows.ts";
 import type { GroupByInterval } from "./select/compile/windows.ts";
 import { someSubexpression } from "./walk.ts";
 
-const MINUTE_NS = HOUR_NS_BIG / 60n;
+const MINUTE_NS = HOUR_NS_BIGINT / 60n;
 const GAP_WINDOWS = 1000n;
 
 export interface CrossWindowDependence {
@@ -76,7 +76,7 @@ export function cumulativeResetPeriod(interval: GroupByInterval): GroupByInterva
   const length = maxWindowLengthNs(interval);
   const period = { ns: 0n, months: 0, offsetNs: 0n, zone: interval.zone };
   if (length >= DAY_NS) return { ...period, months: 12 };
-  return { ...period, ns: length < MINUTE_NS ? HOUR_NS_BIG : DAY_NS };
+  return { ...period, ns: length < MINUTE_NS ? HOUR_NS_BIGINT : DAY_NS };
 }
 
 function statementsIn(select: SelectStatement): SelectStatement[] {

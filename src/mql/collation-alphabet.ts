@@ -4,7 +4,7 @@
  */
 import { partitionPoint } from "../base/partition-point.ts";
 import type { StringComparator } from "../bson/compare.ts";
-import { allCharacters, IGNORABLE_SEPARATOR } from "./collation-characters.ts";
+import { allCharactersInEnglishOrder, IGNORABLE_SEPARATOR } from "./collation-characters.ts";
 
 /** ICU sorts this character after all others. */
 export const HIGHEST_CHARACTER = "\uffff";
@@ -17,7 +17,7 @@ export class CollationAlphabet {
 
   constructor(compareBase: StringComparator, contractions: readonly string[]) {
     this.#compare = compareBase;
-    this.#characters = allCharacters().concat(contractions).sort(compareBase);
+    this.#characters = allCharactersInEnglishOrder().concat(contractions).sort(compareBase);
     let end = IGNORABLE_SEPARATOR;
     for (const character of this.#characters) {
       // Skip a character that begins with the previous base letter, which is the case if it sorts

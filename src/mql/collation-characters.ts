@@ -17,7 +17,7 @@ let all: readonly string[] | undefined;
  * Returns all characters in English sort order. Other locales have nearly the same order, so
  * sorting the list again is fast.
  */
-export function allCharacters(): readonly string[] {
+export function allCharactersInEnglishOrder(): readonly string[] {
   if (all !== undefined) return all;
   const characters: string[] = [];
   for (let code = 0; code < CODES_END; code++) {

@@ -8,7 +8,7 @@
  * slower, so the prefix is only added where a shortcut can go wrong.
  */
 import type { StringComparator } from "../bson/compare.ts";
-import { hasAccentedLetters } from "./collation-contractions.ts";
+import { treatsAccentedAsOwnLetters } from "./collation-contractions.ts";
 
 const beyondLatin = /[\u02b0-\uffff]/;
 
@@ -20,7 +20,7 @@ export function createTransitiveComparator(
   const { compare } = collator;
   const thorough: StringComparator = (a, b) =>
     compare((b[0] === "\u034f" ? "\ufeff" : "\u034f") + a, b);
-  if (hasAccentedLetters(locale)) {
+  if (treatsAccentedAsOwnLetters(locale)) {
     return (a, b) => (beyondLatin.test(a) || beyondLatin.test(b) ? thorough(a, b) : compare(a, b));
   }
   const contextual = contextualCharacters(collator.resolvedOptions());

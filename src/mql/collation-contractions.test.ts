@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  contractionsIn,
+  possibleContractionsOf,
   localeContractions,
-  hasAccentedLetters,
+  treatsAccentedAsOwnLetters,
 } from "./collation-contractions.ts";
 
 const compareOf = (locale: string) => new Intl.Collator(locale).compare;
@@ -18,12 +18,12 @@ test("localeContractions() returns only the contractions of the given locale", (
   assert.ok(breton.includes("c'h"));
 });
 
-test("contractionsIn() finds a contraction that skips an accent", () => {
-  assert.equal(contractionsIn("a\u0323\u030a", compareOf("da"))[0], "a\u030a");
-  assert.deepEqual(contractionsIn("a\u0323\u030a", compareOf("en")), []);
+test("possibleContractionsOf() finds a contraction that skips an accent", () => {
+  assert.equal(possibleContractionsOf("a\u0323\u030a", compareOf("da"))[0], "a\u030a");
+  assert.deepEqual(possibleContractionsOf("a\u0323\u030a", compareOf("en")), []);
 });
 
-test("hasAccentedLetters() is true if an accented letter is a separate letter of the locale", () => {
+test("treatsAccentedAsOwnLetters() is true if an accented letter is a separate letter of the locale", () => {
   const locales = ["da", "hr", "yo", "en", "de", "zh"];
-  assert.deepEqual(locales.filter(hasAccentedLetters), ["da", "hr", "yo"]);
+  assert.deepEqual(locales.filter(treatsAccentedAsOwnLetters), ["da", "hr", "yo"]);
 });

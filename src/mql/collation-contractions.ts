@@ -28,7 +28,7 @@ function isContraction(characters: readonly string[], compare: StringComparator)
  * Returns the contractions that characters of `text` can form, shortest first. The characters need
  * not be adjacent, because a contraction can skip an accent.
  */
-export function contractionsIn(text: string, compare: StringComparator): readonly string[] {
+export function possibleContractionsOf(text: string, compare: StringComparator): readonly string[] {
   const characters = [...text.normalize("NFD")];
   if (characters.length > CONTRACTION_LENGTH_MAX) return [];
   const found = new Set<string>();
@@ -51,7 +51,7 @@ const accents = range(0x300, 0x331);
  * Returns whether the locale treats an accented Latin letter as a separate letter, as Danish does
  * with "å".
  */
-export function hasAccentedLetters(locale: string): boolean {
+export function treatsAccentedAsOwnLetters(locale: string): boolean {
   const { compare } = new Intl.Collator(locale, { sensitivity: "base" });
   const all = (between: string): string => {
     const starts = asciiLetters.map((letter) => letter + between);

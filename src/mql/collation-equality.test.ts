@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../base/assert.ts";
 import type { BsonValue } from "../bson/types.ts";
-import { FOLD_VERSION } from "./collation-fold.ts";
+import { FOLD_ALGORITHM_VERSION } from "./collation-fold.ts";
 import type { Collation } from "./collation.ts";
 import { makeCollation } from "./make-collation.ts";
 
@@ -76,7 +76,7 @@ test("foldText() handles long strings, also after its character cache was cleare
   assert.equal(foldText("aa"), "Å");
 });
 
-test("folded strings match the index keys of the current FOLD_VERSION", () => {
+test("folded strings match the index keys of the current FOLD_ALGORITHM_VERSION", () => {
   const stored: readonly (readonly [spec: Spec, text: string, folded: string])[] = [
     [{ locale: "en", strength: 1 }, "Straße", "STRASSE"],
     [{ locale: "en", strength: 2 }, "Zoë", "ZOE\u0308"],
@@ -86,6 +86,6 @@ test("folded strings match the index keys of the current FOLD_VERSION", () => {
     [numbers, "v012", "V\x0112\x02"],
     [{ locale: "cs", strength: 1 }, "chata", "\x01CH\x02ATA"],
   ];
-  assert.equal(FOLD_VERSION, 2);
+  assert.equal(FOLD_ALGORITHM_VERSION, 2);
   for (const [spec, text, folded] of stored) assert.equal(collationOf(spec).foldText(text), folded);
 });

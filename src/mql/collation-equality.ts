@@ -13,17 +13,21 @@ import { compareUtf8 } from "../bson/compare.ts";
 import type { StringComparator } from "../bson/compare.ts";
 import { CollationAlphabet } from "./collation-alphabet.ts";
 import { localeContractions } from "./collation-contractions.ts";
-import { CollationFolder } from "./collation-fold.ts";
+import { CollationKeyBuilder } from "./collation-fold.ts";
 import {
   checkCollationLimit,
-  checkCombiningMarks,
-  COMPARED_LENGTH_MAX,
-  FOLDED_LENGTH_MAX,
+  checkCombiningMarkLimit,
+  SYNC_COMPARE_CHARACTERS_MAX,
+  SYNC_FOLD_CHARACTERS_MAX,
   createLengthLimitedComparator,
 } from "./collation-limits.ts";
-import { collatorOf, withoutSpace } from "./collation-order.ts";
+import { comparatorForLevel, stripWhitespace } from "./collation-order.ts";
 import type { CollationLevel, Sensitivity } from "./collation-order.ts";
-import { transformInPieces, foldInPieces, FOLD_PIECE_LENGTH } from "./collation-pieces.ts";
+import {
+  transformTextInChunks,
+  foldTextInChunks,
+  FOLD_CHUNK_CHARACTERS,
+} from "./collation-pieces.ts";
 import { CollationUnitSplitter } from "./collation-unit-splitter.ts";
 import type { Collation } from "./collation.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
@@ -32,7 +36,7 @@ import type { Pausable } from "./steps.ts";
 type Fold = (text: string) => string;
 type Equality = Pick<Collation, "compareText" | "foldText" | "foldInSteps">;
 
-export function createCompareAndFold(
+export function createCollationFunctions(
   levels: readonly CollationLevel[],
   strength: number,
 ): Equality {
@@ -50,7 +54,7 @@ export function createCompareAndFold(
   const [only] = levels.length === 1 && levels[0]?.hidesSpace === false ? folders : [];
   const compareFolded: CountedCompare = (a, b, spent) => {
     const what = "characters of equal but not identical strings in one comparison";
-    checkCollationLimit(spend(a, b, spent), FOLDED_LENGTH_MAX, what);
+    checkCollationLimit(spend(a, b, spent), SYNC_FOLD_CHARACTERS_MAX, what);
     const left = recentFold(a);
     const right = recentFold(b);
     return left === right ? 0 : compareUtf8(left, right);
@@ -60,10 +64,10 @@ export function createCompareAndFold(
     if (a === b) return 0;
     // For long strings, call the collator before areSameAscii(), because the collator skips a long
     // common prefix faster.
-    const isLong = a.length > FOLD_PIECE_LENGTH;
+    const isLong = a.length > FOLD_CHUNK_CHARACTERS;
     if (!isLong && only?.areSameAscii(a, b) === true) return 0;
-    checkCombiningMarks(a);
-    checkCombiningMarks(b);
+    checkCombiningMarkLimit(a);
+    checkCombiningMarkLimit(b);
     const order = compare(a, b);
     if (order !== 0 || (isLong && only?.areSameAscii(a, b) === true)) return order;
     return compareFolded(a, b, spent);
@@ -95,7 +99,9 @@ function spend(a: string, b: string, spent: ProcessedLength = { length: 0 }): nu
 
 function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringComparator {
   const unlessLong: StringComparator = (a, b) => {
-    return Math.max(a.length, b.length) > FOLD_PIECE_LENGTH && a !== b ? Number.NaN : atOnce(a, b);
+    return Math.max(a.length, b.length) > FOLD_CHUNK_CHARACTERS && a !== b
+      ? Number.NaN
+      : atOnce(a, b);
   };
   const forParts = (): StringComparator => {
     const spent = { length: 0 };
@@ -106,10 +112,10 @@ function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringC
 
 /** Works like createMultiLevelComparator(), but yields to the event loop between collator calls. */
 function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
-  const collators = levels.map((level) => [level, collatorOf(level)] as const);
+  const collators = levels.map((level) => [level, comparatorForLevel(level)] as const);
   return function* (a, b) {
-    checkCombiningMarks(a);
-    checkCombiningMarks(b);
+    checkCombiningMarkLimit(a);
+    checkCombiningMarkLimit(b);
     for (const [level, compare] of collators) {
       // Compare the whole strings instead of pieces, because a letter at the end outweighs an
       // accent at the beginning.
@@ -123,7 +129,7 @@ function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
 }
 
 function* visibleText(text: string, { hidesSpace }: CollationLevel): Pausable<string> {
-  return hidesSpace ? yield* transformInPieces(text, withoutSpace) : text;
+  return hidesSpace ? yield* transformTextInChunks(text, stripWhitespace) : text;
 }
 
 function decomposed(text: string): string {
@@ -154,16 +160,16 @@ function identicalEquality(levels: readonly CollationLevel[]): Equality {
     const order = isPlain ? compare(a, b) : 0;
     if (order !== 0) return order;
     const what = "characters in one comparison at strength 5";
-    checkCollationLimit(spend(a, b, spent), COMPARED_LENGTH_MAX, what);
-    checkCombiningMarks(a);
-    checkCombiningMarks(b);
+    checkCollationLimit(spend(a, b, spent), SYNC_COMPARE_CHARACTERS_MAX, what);
+    checkCombiningMarkLimit(a);
+    checkCombiningMarkLimit(b);
     const left = foldText(a);
     const right = foldText(b);
     return (isPlain ? 0 : compare(left, right)) || compareUtf8(left, right);
   };
   function* foldInSteps(text: string): Pausable<string> {
-    checkCombiningMarks(text);
-    return yield* transformInPieces(text, decomposed);
+    checkCombiningMarkLimit(text);
+    return yield* transformTextInChunks(text, decomposed);
   }
   function* inSteps(a: string, b: string): Pausable<number> {
     const isPlain = arePlain(a, b);
@@ -181,9 +187,12 @@ function arePlain(a: string, b: string): boolean {
   return !fromAccents.test(a) && !fromAccents.test(b);
 }
 
-function foldsOf(levels: readonly CollationLevel[], folders: readonly CollationFolder[]): Fold[] {
+function foldsOf(
+  levels: readonly CollationLevel[],
+  folders: readonly CollationKeyBuilder[],
+): Fold[] {
   return folders.map((folder, at): Fold => {
-    if (levels[at]?.hidesSpace === true) return (text) => folder.fold(withoutSpace(text));
+    if (levels[at]?.hidesSpace === true) return (text) => folder.fold(stripWhitespace(text));
     return (text) => folder.fold(text);
   });
 }
@@ -203,13 +212,13 @@ function* foldLevels(
   levels: readonly CollationLevel[],
   folds: readonly Fold[],
 ): Pausable<string> {
-  checkCombiningMarks(text);
+  checkCombiningMarkLimit(text);
   const folded: string[] = [];
   for (const [at, fold] of folds.entries()) {
     // Remove ignored spaces before splitting the text into pieces, because a number or a
     // contraction continues across any number of them.
     const own = yield* visibleText(text, levels[at] as CollationLevel);
-    folded.push(yield* foldInPieces(own, fold));
+    folded.push(yield* foldTextInChunks(own, fold));
   }
   return folded.join("\0");
 }
@@ -236,13 +245,13 @@ const coarser: Readonly<Record<Sensitivity, Sensitivity | undefined>> = {
   variant: "accent",
 };
 
-function folderOf(level: CollationLevel): CollationFolder {
+function folderOf(level: CollationLevel): CollationKeyBuilder {
   // Use plain French for all French locales. The search for collation units needs accents to be
   // compared from left to right, unlike in Canadian French, and the direction does not affect
   // equality.
   const locale = level.locale.replace(/^fr\b.*?(?=-u-|$)/, "fr");
   const compareBy = (sensitivity: Sensitivity): StringComparator => {
-    return collatorOf({ ...level, locale, options: { ...level.options, sensitivity } });
+    return comparatorForLevel({ ...level, locale, options: { ...level.options, sensitivity } });
   };
   const { sensitivity, numeric = false, ignorePunctuation } = level.options;
   const name = JSON.stringify([locale, numeric, ignorePunctuation]);
@@ -257,8 +266,8 @@ function folderOf(level: CollationLevel): CollationFolder {
   };
   const speller = spellerOf(sensitivity);
   const compareBase = compareBy("base");
-  return new CollationFolder({
-    compare: collatorOf(level),
+  return new CollationKeyBuilder({
+    compare: comparatorForLevel(level),
     compareBase,
     speller,
     hasNumbers: numeric,

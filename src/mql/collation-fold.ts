@@ -13,7 +13,7 @@
  *
  * Invariants: strings with the same folded form compare as equal, because of the verification. The
  * result depends only on the string, never on the state of the caches. Folded forms are stored in
- * indexes, so a change to any result requires a new FOLD_VERSION.
+ * indexes, so a change to any result requires a new FOLD_ALGORITHM_VERSION.
  */
 import type { StringComparator } from "../bson/compare.ts";
 import { IGNORABLE_SEPARATOR } from "./collation-characters.ts";
@@ -25,9 +25,9 @@ import { codeUnitsOf, TextBuilder } from "./text-builder.ts";
  * The version of the folding algorithm. Indexes with another version are rebuilt. Indexes of
  * version 1 have no stored version number.
  */
-export const FOLD_VERSION = 2;
+export const FOLD_ALGORITHM_VERSION = 2;
 
-export interface FoldOptions {
+export interface CollationKeyBuilderOptions {
   readonly compare: StringComparator;
   /** Compares by base letters alone. */
   readonly compareBase: StringComparator;
@@ -74,8 +74,8 @@ const ahead = new RegExp(`[^]{1,${CONTRACTION_LENGTH_MAX}}\\p{M}{0,30}`, "uy");
 
 const builders = { folded: new TextBuilder(), spelled: new TextBuilder() };
 
-export class CollationFolder {
-  readonly #options: FoldOptions;
+export class CollationKeyBuilder {
+  readonly #options: CollationKeyBuilderOptions;
   /**
    * The folded form of each ASCII character, or undefined if the locale has contractions of ASCII
    * characters.
@@ -84,7 +84,7 @@ export class CollationFolder {
   readonly #characters = new Map<number, Cluster>();
   #cacheSize = 0;
 
-  constructor(options: FoldOptions) {
+  constructor(options: CollationKeyBuilderOptions) {
     this.#options = options;
     if (hasAsciiContractions(options)) return;
     this.#ascii = Array.from({ length: ASCII_END }, (_, code) => {
@@ -104,10 +104,10 @@ export class CollationFolder {
     const ascii = this.#ascii;
     if (ascii === undefined || a.length !== b.length) return false;
     for (let at = 0; at < a.length; at++) {
-      const ofA = a.charCodeAt(at);
-      const ofB = b.charCodeAt(at);
-      if ((ofA | ofB) >= ASCII_END) return false;
-      if (ofA !== ofB && ascii[ofA] !== ascii[ofB]) return false;
+      const codeA = a.charCodeAt(at);
+      const codeB = b.charCodeAt(at);
+      if ((codeA | codeB) >= ASCII_END) return false;
+      if (codeA !== codeB && ascii[codeA] !== ascii[codeB]) return false;
     }
     return true;
   }
@@ -342,7 +342,7 @@ function numbersIn(run: string): readonly string[] {
   return numbers;
 }
 
-function hasAsciiContractions({ compare, hasNumbers }: FoldOptions): boolean {
+function hasAsciiContractions({ compare, hasNumbers }: CollationKeyBuilderOptions): boolean {
   if (hasNumbers && compare("001234567890", "1234567890") !== 0) return true;
   const printable = Array.from({ length: 0x5f }, (_, at) => String.fromCharCode(0x20 + at));
   return printable.some((first) => {

@@ -5,7 +5,7 @@ import { pipelineOverAllValues } from "../../test/support/large-value-cases.ts";
 import { runPipelineAssertingPauses } from "../../test/support/paused-steps.ts";
 import { must } from "../base/assert.ts";
 import { cpuWorkMeter } from "../base/work-meter.ts";
-import { checkCombiningMarks } from "./collation-limits.ts";
+import { checkCombiningMarkLimit } from "./collation-limits.ts";
 import { makeCollation } from "./make-collation.ts";
 
 const groups = [{ $group: { _id: "$v" } }, { $count: "n" }];
@@ -46,11 +46,11 @@ test("the length of a string that cannot be split is limited", () => {
   assert.throws(() => run(groups, ["\u0301".repeat(140_000)], spec), /combining marks/);
 });
 
-test("checkCombiningMarks() counts only the marks in long runs", () => {
+test("checkCombiningMarkLimit() counts only the marks in long runs", () => {
   const runs = (length: number, count: number) => `a${"\u0301".repeat(length)}`.repeat(count);
-  for (const text of [runs(30, 1_000), runs(32, 64), runs(2_048, 1)]) checkCombiningMarks(text);
+  for (const text of [runs(30, 1_000), runs(32, 64), runs(2_048, 1)]) checkCombiningMarkLimit(text);
   for (const text of [runs(31, 67), runs(2_049, 1), `a${"\u{1d165}".repeat(2_049)}`]) {
-    assert.throws(() => checkCombiningMarks(text), /expected at most 2048/);
+    assert.throws(() => checkCombiningMarkLimit(text), /expected at most 2048/);
   }
 });
 

@@ -8,12 +8,12 @@ import type { CollationLevel } from "./collation-order.ts";
 import { mqlError } from "./mql-error.ts";
 
 /** The maximum number of characters that are folded without yielding to the event loop. */
-export const FOLDED_LENGTH_MAX = 131_072;
+export const SYNC_FOLD_CHARACTERS_MAX = 131_072;
 /**
  * The maximum number of characters that are compared or normalized without yielding to the event
  * loop. Both are faster than folding.
  */
-export const COMPARED_LENGTH_MAX = 1_048_576;
+export const SYNC_COMPARE_CHARACTERS_MAX = 1_048_576;
 /** The longest run of combining marks in Unicode's stream-safe text format. */
 const MARK_RUN = 30;
 /**
@@ -36,7 +36,7 @@ export function checkCollationLimit(count: number, max: number, what: string): v
 export function createLengthLimitedComparator(levels: readonly CollationLevel[]): StringComparator {
   const compare = createMultiLevelComparator(levels);
   const hidesSpace = levels.some((level) => level.hidesSpace);
-  const max = COMPARED_LENGTH_MAX;
+  const max = SYNC_COMPARE_CHARACTERS_MAX;
   /**
    * Returns whether the prefixes alone prove that `a` sorts before `b`. U+FFFF sorts after all
    * letters, so it stands in for the rest of `a`.
@@ -65,7 +65,7 @@ const marksAround = new RegExp(`(?=\\p{M})(?<=(\\p{M}*))\\p{M}{1,${MARKS_MAX + 1
  * Throws if a string has too many combining marks in long runs. Sampling at intervals of MARK_RUN
  * is enough to hit every long run.
  */
-export function checkCombiningMarks(text: string): void {
+export function checkCombiningMarkLimit(text: string): void {
   if (text.length <= MARKS_MAX) return;
   let count = 0;
   for (let at = 0; at < text.length; at += MARK_RUN) {

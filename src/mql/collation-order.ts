@@ -70,12 +70,12 @@ const BACKWARDS = "fr-CA";
  * Returns the comparison function of a level. If the level hides spaces, the caller must remove
  * them first.
  */
-export function collatorOf({ locale, options }: CollationLevel): StringComparator {
+export function comparatorForLevel({ locale, options }: CollationLevel): StringComparator {
   return createTransitiveComparator(locale, options);
 }
 
 /** Removes whitespace and any combining marks attached to it. */
-export function withoutSpace(text: string): string {
+export function stripWhitespace(text: string): string {
   return text.replaceAll(/\s\p{M}*/gu, "");
 }
 
@@ -83,9 +83,9 @@ export function withoutSpace(text: string): string {
 export function createMultiLevelComparator(levels: readonly CollationLevel[]): StringComparator {
   const [level, ...others] = levels;
   if (level === undefined) return compareUtf8;
-  const compare = collatorOf(level);
+  const compare = comparatorForLevel(level);
   const first: StringComparator = level.hidesSpace
-    ? (a, b) => compare(withoutSpace(a), withoutSpace(b))
+    ? (a, b) => compare(stripWhitespace(a), stripWhitespace(b))
     : compare;
   if (others.length === 0) return first;
   const rest = createMultiLevelComparator(others);

@@ -4,7 +4,7 @@
  * A stretch without such positions is one piece, whose length is limited.
  */
 import { countCpuWork } from "../base/work-meter.ts";
-import { checkCollationLimit, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
+import { checkCollationLimit, SYNC_FOLD_CHARACTERS_MAX } from "./collation-limits.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
@@ -14,7 +14,7 @@ type Fold = (text: string) => string;
  * The number of characters that are folded between two yields to the event loop, which takes about
  * a millisecond.
  */
-export const FOLD_PIECE_LENGTH = 8_192;
+export const FOLD_CHUNK_CHARACTERS = 8_192;
 /**
  * The number of characters tested on each side of a split position. It exceeds the length of any
  * contraction.
@@ -34,10 +34,10 @@ let baseCollator: Intl.Collator | undefined;
  * Folds a long string while yielding to the event loop. `fold` must be the folding function of a
  * single level.
  */
-export function* foldInPieces(
+export function* foldTextInChunks(
   text: string,
   fold: Fold,
-  length = FOLD_PIECE_LENGTH,
+  length = FOLD_CHUNK_CHARACTERS,
 ): Pausable<string> {
   const pieces: string[] = [];
   for (let start = 0, end = 0; start < text.length;) {
@@ -59,7 +59,11 @@ export function* foldInPieces(
 }
 
 function checkUncut(length: number): void {
-  checkCollationLimit(length, FOLDED_LENGTH_MAX, "characters of a string that cannot be split");
+  checkCollationLimit(
+    length,
+    SYNC_FOLD_CHARACTERS_MAX,
+    "characters of a string that cannot be split",
+  );
 }
 
 const noMark = /\P{M}/gu;
@@ -67,12 +71,12 @@ const noMark = /\P{M}/gu;
 /**
  * Applies `change` to a long string while yielding to the event loop. `change` must treat each
  * character and its combining marks independently, and the string must have passed
- * checkCombiningMarks().
+ * checkCombiningMarkLimit().
  */
-export function* transformInPieces(
+export function* transformTextInChunks(
   text: string,
   change: Fold,
-  length = FOLD_PIECE_LENGTH,
+  length = FOLD_CHUNK_CHARACTERS,
 ): Pausable<string> {
   const pieces: string[] = [];
   for (let start = 0, end = 0; start < text.length; start = end) {

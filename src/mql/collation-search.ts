@@ -8,7 +8,7 @@
 import type { StringComparator } from "../bson/compare.ts";
 import { IGNORABLE_SEPARATOR } from "./collation-characters.ts";
 
-export interface UnitCandidate {
+export interface CollationUnitCandidate {
   readonly unit: string;
   /** The position in the outline after this unit. An accent does not advance the position. */
   readonly end: number;
@@ -23,7 +23,7 @@ interface Bounds {
 /** `candidates` has an element for each position in the outline, and one for its end. */
 export function findCollationUnits(
   text: string,
-  candidates: readonly (readonly UnitCandidate[])[],
+  candidates: readonly (readonly CollationUnitCandidate[])[],
   compare: StringComparator,
 ): readonly string[] | undefined {
   const bounds = boundsOf(text, candidates, compare);
@@ -57,7 +57,7 @@ export function findCollationUnits(
  */
 function boundsOf(
   text: string,
-  candidates: readonly (readonly UnitCandidate[])[],
+  candidates: readonly (readonly CollationUnitCandidate[])[],
   compare: StringComparator,
 ): readonly (Bounds | undefined)[] {
   const bounds: (Bounds | undefined)[] = [];

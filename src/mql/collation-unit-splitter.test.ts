@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../base/assert.ts";
-import { allCharacters } from "./collation-characters.ts";
+import { allCharactersInEnglishOrder } from "./collation-characters.ts";
 import { makeCollation } from "./make-collation.ts";
 
 const sensitivities = ["base", "accent", "variant"] as const;
@@ -27,7 +27,7 @@ function checkAgainstIcu(locale: string, texts: readonly string[]): void {
 }
 
 test("composite characters fold as ICU compares them", () => {
-  const composed = allCharacters().filter((each) => {
+  const composed = allCharactersInEnglishOrder().filter((each) => {
     return each.length === 1 && each < "\u3400" && each.normalize("NFKD") !== each;
   });
   checkAgainstIcu(

@@ -13,9 +13,9 @@ import type { StringComparator } from "../bson/compare.ts";
 import { HIGHEST_CHARACTER } from "./collation-alphabet.ts";
 import type { CollationAlphabet } from "./collation-alphabet.ts";
 import { compareByLengthThenCode, IGNORABLE_SEPARATOR } from "./collation-characters.ts";
-import { contractionsIn } from "./collation-contractions.ts";
+import { possibleContractionsOf } from "./collation-contractions.ts";
 import { findCollationUnits } from "./collation-search.ts";
-import type { UnitCandidate } from "./collation-search.ts";
+import type { CollationUnitCandidate } from "./collation-search.ts";
 
 export interface UnitSplitterOptions {
   readonly compare: StringComparator;
@@ -73,7 +73,7 @@ export class CollationUnitSplitter {
     if (this.compare(text, "") === 0) return [];
     if (text.length > TEXT_LENGTH_MAX) return [text];
     if (ascii.includes(text)) return [ascii.find((each) => this.compare(each, text) === 0) ?? text];
-    const contractions = contractionsIn(text, this.compare);
+    const contractions = possibleContractionsOf(text, this.compare);
     const units = this.#split(text, contractions);
     if (units !== undefined) return units.flatMap((unit) => this.spell(unit));
     const simplestOf = (candidates: readonly string[]): string | undefined => {
@@ -97,7 +97,7 @@ export class CollationUnitSplitter {
     if (coarser === undefined) return this.#letters(text, parts, []);
     const outline = coarser.spell(text);
     const candidates = Array.from({ length: outline.length + 1 }, (_, start) => {
-      const found: UnitCandidate[] = [];
+      const found: CollationUnitCandidate[] = [];
       for (let end = start; end <= outline.length; end++) {
         const span = outline.slice(start, end).join(IGNORABLE_SEPARATOR);
         const fitting = parts.filter((each) => coarser.compare(each, span) === 0);

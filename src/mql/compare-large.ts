@@ -18,14 +18,14 @@ type Nested = BsonArray | BsonDocument;
  * The result of a comparison (negative, 0 or positive), or a generator that computes it if the
  * comparison is slow.
  */
-export type ComparisonOrSteps = number | Pausable<number>;
+export type MaybePausableComparison = number | Pausable<number>;
 
 /** Works like compareInSteps(), but avoids the cost of a generator for a short comparison. */
-export function compareNowOrInSteps(
+export function comparePausablyIfLarge(
   a: BsonValue,
   b: BsonValue,
   compareText?: StringComparator,
-): ComparisonOrSteps {
+): MaybePausableComparison {
   return compareValuesIfCheap(a, b, compareText) ?? compareParts(a, b, compareText);
 }
 

@@ -11,7 +11,7 @@ import { groupKeyIfSmall, groupKeyInSteps } from "./pipeline/group-key.ts";
 import type { Steps } from "./steps.ts";
 import { valuesAt, valuesAtInSteps } from "./values-at.ts";
 
-export interface DistinctEntry {
+export interface ValueWithDedupKey {
   readonly key: string;
   readonly value: BsonValue;
 }
@@ -20,11 +20,11 @@ export interface DistinctEntry {
 const ENTRY_WORK = 8;
 
 /** Yields every value at `path` with its key. The caller removes duplicates. */
-export function* distinctEntries(
+export function* pathValuesWithDedupKeys(
   documents: Steps<Buffer>,
   path: string,
   collation: Collation | undefined,
-): Steps<DistinctEntry> {
+): Steps<ValueWithDedupKey> {
   for (const document of documents) {
     countCpuWork(ENTRY_WORK + ((document?.length ?? 0) >> 5));
     if (document === undefined || shouldYieldToEventLoop()) yield undefined;

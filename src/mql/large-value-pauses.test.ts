@@ -12,7 +12,7 @@ import { cpuWorkMeter } from "../base/work-meter.ts";
 import type { BsonDocument } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { compareInSteps } from "./compare-large.ts";
-import { distinctEntries } from "./distinct-entries.ts";
+import { pathValuesWithDedupKeys } from "./distinct-entries.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
 import { runWithinWorkBudget, WORK_UNITS_PER_SLICE } from "./pauses.ts";
 import { valuesAt } from "./values-at.ts";
@@ -41,7 +41,7 @@ test("$sort and distinct pause between the elements of a long array", () => {
   });
   assert.deepEqual(runPipelineAssertingPauses([{ $sort: { "rows.a": -1 } }], documents), [1, 0]);
   for (const path of ["rows.a", "rows.7"]) {
-    const found = runAssertingPauses(distinctEntries(documents, path, undefined), path);
+    const found = runAssertingPauses(pathValuesWithDedupKeys(documents, path, undefined), path);
     assert.deepEqual(
       found.map(({ value }) => value),
       documents.flatMap((d) => valuesAt(d, path)),

@@ -1,7 +1,7 @@
 /** Evaluates the `let` variables of a command once, before any document is read. */
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
-import { checkNewVariable } from "./expression/references.ts";
+import { checkUserVariableName } from "./expression/references.ts";
 import { mqlError } from "./mql-error.ts";
 import type { QueryContext } from "./query-context.ts";
 
@@ -14,7 +14,7 @@ export function evaluateLetVariables(
 ): ReadonlyMap<string, BsonValue | undefined> {
   const variables = new Map<string, BsonValue | undefined>();
   for (const [name, value] of spec) {
-    checkNewVariable(name);
+    checkUserVariableName(name);
     const expression = compileExpression(value, { ...context, variables });
     if (expression.fields?.size !== 0) {
       const text = "Command let Expression tried to access a field, but this is not allowed";

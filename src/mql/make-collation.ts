@@ -3,7 +3,7 @@
  */
 import { Double, isNumeric, typeNameOfValue } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
-import { createCompareAndFold } from "./collation-equality.ts";
+import { createCollationFunctions } from "./collation-equality.ts";
 import { collationLevels } from "./collation-order.ts";
 import type { CollationOptions } from "./collation-order.ts";
 import type { Collation } from "./collation.ts";
@@ -163,7 +163,7 @@ function collationOf(
   const levels = collationLevels(options, order);
   const { normalization, backwards, ...others } = options;
   return {
-    ...createCompareAndFold(levels, options.strength),
+    ...createCollationFunctions(levels, options.strength),
     options: new Map<string, BsonValue>([
       ...Object.entries(others),
       ["normalization", normalization],

@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { bson } from "../../test/support/documents-fixture.ts";
 import { cpuWorkMeter } from "../base/work-meter.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
-import type { MaybeValue } from "./expression/scope.ts";
+import type { ValueOrMissing } from "./expression/scope.ts";
 import { computeYieldingIfSlow, withYieldingEnabled } from "./pauses.ts";
 import type { SharedMemoryBudget } from "./query-context.ts";
 
 function paused(
   expression: unknown,
   memory?: SharedMemoryBudget,
-): { value: MaybeValue; work: number } {
+): { value: ValueOrMissing; work: number } {
   const { evaluate } = compileExpression(bson(expression), { now: 0 });
   const start = cpuWorkMeter.done;
   const steps = computeYieldingIfSlow((document) => evaluate(document), new Map());

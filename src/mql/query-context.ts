@@ -4,7 +4,7 @@
  */
 import type { BsonValue, Timestamp } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
-import type { SearchIndexes } from "./filter/search-indexes.ts";
+import type { TextAndGeoIndexes } from "./filter/search-indexes.ts";
 
 /** A temporary file of one sort. */
 export interface SpillFile {
@@ -75,11 +75,11 @@ export interface QueryContext {
   /**
    * The collection's indexes for $text and $near. They are absent if the query has no collection.
    */
-  readonly searchIndexes?: SearchIndexes | undefined;
+  readonly searchIndexes?: TextAndGeoIndexes | undefined;
   /**
    * Returns the search indexes of another collection in the database, for $lookup and $unionWith.
    */
-  readonly searchIndexesOf?: ((collection: string) => SearchIndexes | undefined) | undefined;
+  readonly searchIndexesOf?: ((collection: string) => TextAndGeoIndexes | undefined) | undefined;
   /** Whether this is a sub-pipeline, whose documents the planner does not sort. */
   readonly isInner?: boolean | undefined;
   /**

@@ -4,11 +4,11 @@
  * pass.
  */
 import { cpuWorkMeter } from "../base/work-meter.ts";
-import type { ComparisonOrSteps } from "./compare-large.ts";
+import type { MaybePausableComparison } from "./compare-large.ts";
 import { WORK_UNITS_PER_SLICE } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
-type Compare<T> = (a: T, b: T) => ComparisonOrSteps;
+type Compare<T> = (a: T, b: T) => MaybePausableComparison;
 
 /** Works like toSorted(), but yields to the event loop. A short sort does not yield. */
 export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Pausable<T[]> {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { checksumOf } from "../../src/models/keys/rdb/payload-footer.ts";
-import { listpackOf, RdbOutput } from "../../src/models/keys/rdb/rdb-output.ts";
+import { crc64Checksum } from "../../src/models/keys/rdb/payload-footer.ts";
+import { encodeListpack, RdbOutput } from "../../src/models/keys/rdb/rdb-output.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { rounds, testSeed } from "../support/torture.ts";
 import { connectToCronosAndRedis } from "./both-servers.ts";
@@ -50,7 +50,7 @@ async function dumpAfter(client: Redis, lines: readonly string[]): Promise<Buffe
 
 function sealed(value: Uint8Array): Buffer {
   const bytes = Buffer.concat([value, Buffer.of(9, 0)]);
-  return Buffer.concat([bytes, checksumOf(bytes)]);
+  return Buffer.concat([bytes, crc64Checksum(bytes)]);
 }
 
 test("DUMP and RESTORE exchange values with redis-server", async (t) => {
@@ -75,7 +75,7 @@ test("DUMP and RESTORE exchange values with redis-server", async (t) => {
 
   await t.test("encodings from other Redis versions", async () => {
     const ziplist = Buffer.from("100000000d0000000200" + "000161" + "03f8" + "ff", "hex");
-    const node = listpackOf([1, 0, 1, Buffer.from("f"), 0, 2, 5, 1, Buffer.from("v"), 4]);
+    const node = encodeListpack([1, 0, 1, Buffer.from("f"), 0, 2, 5, 1, Buffer.from("v"), 4]);
     const older = [
       ...[10, 12, 13].map((type) => typed(type).text(ziplist)),
       typed(14).length(2).text(ziplist).text(ziplist),
@@ -87,7 +87,7 @@ test("DUMP and RESTORE exchange values with redis-server", async (t) => {
       await Promise.all([restore(payload), theirs.restore("k", 0, payload, "REPLACE")]);
       assert.deepEqual(await contentOf(ours), await contentOf(theirs));
     }
-    await restore(sealed(typed(20).text(listpackOf([7, Buffer.from("a")])).written));
+    await restore(sealed(typed(20).text(encodeListpack([7, Buffer.from("a")])).written));
     assert.deepEqual(await contentOf(ours), ["7", "a"]);
     await assert.rejects(restore(sealed(typed(24).written)), /RDB type 24 is not supported/);
     const bomb = typed(0).raw([0xc3]).length(5_000_000).length(400_000_000);

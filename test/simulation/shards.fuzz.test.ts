@@ -12,7 +12,7 @@ import {
   preparedTransactionPrefix,
   rowsWithPrefix,
 } from "../../src/engine/layout/rows.ts";
-import { namespaceIdOfMapRow, allMapRows } from "../../src/models/zmap/rows.ts";
+import { namespaceIdOfMapRow, allZMapRowsRange } from "../../src/models/zmap/rows.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
 import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
@@ -37,7 +37,7 @@ async function checkShards(all: SimulatedShards): Promise<void> {
       [[], []],
     );
     assert.equal((await all.engine(shard).stats()).transactionsOpen, 0);
-    for (const [row] of tip.range(allMapRows.start, allMapRows.end)) {
+    for (const [row] of tip.range(allZMapRowsRange.start, allZMapRowsRange.end)) {
       assert.equal(map.ownerOfMap(must(namespaceIdOfMapRow(row))), shard);
     }
     const keys = (await all.until(all.connect(shard, "own").call("KEYS *"))) as string[];

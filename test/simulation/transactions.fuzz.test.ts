@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../../src/base/errors.ts";
 import type { SyncTransactionWithoutJobs } from "../../src/engine/library/database-api.ts";
-import { findKeysFaults } from "../../src/models/keys/check-keys.ts";
+import { findKeyIntegrityFaults } from "../../src/models/keys/check-keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
 import { LocalRespClient } from "../support/local-resp-client.ts";
@@ -193,7 +193,7 @@ class Run {
     assert.deepEqual(entries, zmap);
     const { items } = await db.events.listPending({ topic: "t" }).catch(() => ({ items: [] }));
     assert.deepEqual(new Map(items.map(({ id, at }) => [id, at])), events);
-    const faults = [...findKeysFaults(engine.openSession().view())];
+    const faults = [...findKeyIntegrityFaults(engine.openSession().view())];
     assert.deepEqual(
       faults.map(({ problem }) => problem),
       [],

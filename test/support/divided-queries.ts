@@ -11,9 +11,9 @@ import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { toGenericIndexDefinition } from "../../src/models/documents/vector/vector-index.ts";
 import { skipYieldPoints } from "../../src/mql/steps.ts";
 import type { Steps } from "../../src/mql/steps.ts";
-import { splitFind } from "../../src/mql/divided/split-find.ts";
-import type { FullFindRequest } from "../../src/mql/divided/split-find.ts";
-import { splitPipeline } from "../../src/mql/divided/split-pipeline.ts";
+import { planShardedFind } from "../../src/mql/divided/split-find.ts";
+import type { CrossShardFindRequest } from "../../src/mql/divided/split-find.ts";
+import { planShardedPipeline } from "../../src/mql/divided/split-pipeline.ts";
 
 const rows = numberedDocuments(40, (id) => ({
   a: id % 4,
@@ -42,7 +42,7 @@ export async function dividedQueryChecker(t: TestContext) {
     await documents.insert(session.context, { bucket, documents: own.map(encodeObject) });
   }
   await session.settled();
-  const ask = async (bucket: string, request: FullFindRequest | { pipeline: BsonArray }) => {
+  const ask = async (bucket: string, request: CrossShardFindRequest | { pipeline: BsonArray }) => {
     const cursor = await ("pipeline" in request
       ? documents.aggregate(session.context, { bucket, ...request })
       : documents.find(session.context, { bucket, ...request }));
@@ -57,11 +57,11 @@ export async function dividedQueryChecker(t: TestContext) {
   return async (given: object): Promise<number> => {
     const request = Array.isArray(given)
       ? { pipeline: bson(given) as BsonArray }
-      : (Object.fromEntries(documentOf({ ...given })) as FullFindRequest);
+      : (Object.fromEntries(documentOf({ ...given })) as CrossShardFindRequest);
     const split =
       "pipeline" in request
-        ? must(splitPipeline(request.pipeline, context))
-        : splitFind(request, context);
+        ? must(planShardedPipeline(request.pipeline, context))
+        : planShardedFind(request, context);
     const sent = await Promise.all(parts.map((bucket) => ask(bucket, split.part)));
     const merged = shown(split.merge(sent, { find: () => [] }));
     assert.deepEqual(merged, shown(await ask("whole", request)), JSON.stringify(given));

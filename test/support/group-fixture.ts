@@ -7,7 +7,10 @@ import { appendFiredLog, firedRowEndSequence } from "../../src/models/events/top
 import { GroupPartition } from "../../src/models/events/groups/group-partition.ts";
 import { GroupBlockCache } from "../../src/models/events/groups/group-block-cache.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";
-import { decodePosition, encodePosition } from "../../src/models/events/topics/position.ts";
+import {
+  decodeGroupPosition,
+  encodeGroupPosition,
+} from "../../src/models/events/topics/position.ts";
 import type { FiredSpan } from "../../src/models/events/topics/due-span.ts";
 import type { GroupEventRange } from "../../src/models/events/groups/event-range-list.ts";
 import { RowStore } from "./row-store.ts";
@@ -37,7 +40,7 @@ export class GroupFixture {
 
   constructor(start: { readonly offsetMin: number; readonly dueMin: number }) {
     this.start = start;
-    this.stored = encodePosition({ sequence: 0, offset: 0, ...start, gaps: [] });
+    this.stored = encodeGroupPosition({ sequence: 0, offset: 0, ...start, gaps: [] });
     this.at = this.#open();
   }
 
@@ -103,7 +106,7 @@ export class GroupFixture {
     try {
       this.stored = this.store.run((tx) => {
         for (const span of settling) this.at.markSettled(tx, span);
-        const position = encodePosition(this.at.position());
+        const position = encodeGroupPosition(this.at.position());
         if (isUndone) throw undone;
         return position;
       });
@@ -133,7 +136,7 @@ export class GroupFixture {
 
   /** Reloads the stored position, as a restart does. In-flight events return to the queue. */
   reload(): void {
-    this.at.moveTo(decodePosition(this.stored), this.store);
+    this.at.moveTo(decodeGroupPosition(this.stored), this.store);
     this.out.length = 0;
     for (const event of this.events) event.isOut = false;
   }
@@ -171,7 +174,7 @@ export class GroupFixture {
   #open(): GroupPartition {
     const hooks = { onWork: () => {}, blocks: new GroupBlockCache() };
     const at = new GroupPartition({ id: 1, ephemeral: false }, this.partition, hooks);
-    at.moveTo(decodePosition(this.stored), this.store);
+    at.moveTo(decodeGroupPosition(this.stored), this.store);
     return at;
   }
 

@@ -2,7 +2,7 @@
 import { Keyspace } from "../../src/models/keys/rows.ts";
 import { createCollectionIdGenerator } from "../../src/models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../src/models/keys/expiry-runner.ts";
-import type { KeyContext, KeyWatcher } from "../../src/models/keys/keys.ts";
+import type { KeyOperationContext, KeyWatcher } from "../../src/models/keys/keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 import type { TestShard } from "./test-shard.ts";
@@ -16,9 +16,9 @@ export interface KeysFixture extends TestShard {
   readonly told: string[];
   readonly errors: unknown[];
   /** Returns the context for operations in a namespace at the current time. */
-  context(namespaceId?: number): KeyContext;
+  context(namespaceId?: number): KeyOperationContext;
   /** Runs one operation. */
-  run<T>(operation: (tx: Transaction, keys: KeyContext) => T): T;
+  run<T>(operation: (tx: Transaction, keys: KeyOperationContext) => T): T;
   /** Advances the clock and waits for the work that this triggers. */
   pass(ms: number): Promise<void>;
 }
@@ -49,13 +49,13 @@ export async function keysFixture(): Promise<KeysFixture> {
   };
   return { ...parts, told, errors, context, run, pass };
 
-  function context(namespaceId = 0): KeyContext {
+  function context(namespaceId = 0): KeyOperationContext {
     let space = spaces.get(namespaceId);
     if (space === undefined) spaces.set(namespaceId, (space = new Keyspace(namespaceId)));
     return { space, now: clock.now(), watcher };
   }
 
-  function run<T>(operation: (tx: Transaction, keys: KeyContext) => T): T {
+  function run<T>(operation: (tx: Transaction, keys: KeyOperationContext) => T): T {
     return shard.run((tx) => operation(tx, context()));
   }
 

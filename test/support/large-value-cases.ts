@@ -1,6 +1,6 @@
 /** Test queries that compare large values or build sort and group keys from them. */
 import assert from "node:assert/strict";
-import { distinctEntries } from "../../src/mql/distinct-entries.ts";
+import { pathValuesWithDedupKeys } from "../../src/mql/distinct-entries.ts";
 import { makeCollation } from "../../src/mql/make-collation.ts";
 import { runWithinWorkBudget } from "../../src/mql/pauses.ts";
 import { groupKey, groupKeyInSteps } from "../../src/mql/pipeline/group-key.ts";
@@ -40,7 +40,10 @@ export function assertQueriesPause(make: (end: number) => unknown, locale = "sim
       JSON.stringify(stages),
     );
   }
-  const entries = runAssertingPauses(distinctEntries(documents, "v", collation), "distinct");
+  const entries = runAssertingPauses(
+    pathValuesWithDedupKeys(documents, "v", collation),
+    "distinct",
+  );
   assert.equal(new Set(entries.map(({ key }) => key)).size, 2);
   const value = bson(make(1));
   assert.ok(runWithinWorkBudget(groupKeyInSteps(value, collation)) === groupKey(value, collation));

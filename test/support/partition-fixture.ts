@@ -12,10 +12,14 @@ import {
 } from "../../src/models/events/topics/block.ts";
 import { EventList } from "../../src/models/events/messages/event-list.ts";
 import { appendFiredLog } from "../../src/models/events/topics/fired.ts";
-import { loadPartition } from "../../src/models/events/topics/partition-checkpoint.ts";
+import { restorePartitionCounters } from "../../src/models/events/topics/partition-checkpoint.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";
 import { putDueSpan } from "../../src/models/events/topics/due-index.ts";
-import { blockKeyOffset, dueKeyOffset, dueKeyTime } from "../../src/models/events/topics/rows.ts";
+import {
+  firstOffsetFromBlockKey,
+  offsetFromDueIndexKey,
+  timeFromDueIndexKey,
+} from "../../src/models/events/topics/rows.ts";
 import type { DueSpan } from "../../src/models/events/topics/due-span.ts";
 import { RowStore } from "./row-store.ts";
 
@@ -65,9 +69,9 @@ export class PartitionFixture {
     store.now = shardTimeMs(now);
     store.run((tx) => {
       for (const [key, value] of store.range(partition.duesPrefix, partition.duesEnd)) {
-        if (dueKeyTime(key) > now) break;
+        if (timeFromDueIndexKey(key) > now) break;
         const count = Buffer.from(value).readUInt32LE(0);
-        spans.push({ due: dueKeyTime(key), offset: dueKeyOffset(key), count });
+        spans.push({ due: timeFromDueIndexKey(key), offset: offsetFromDueIndexKey(key), count });
         tx.delete(key);
       }
       if (spans.length > 0) appendFiredLog(tx, partition, { spans });
@@ -101,7 +105,7 @@ export class PartitionFixture {
   blocks(): readonly EventBlock[] {
     const { blocksPrefix, blocksEnd } = this.partition;
     const rows = this.store.range(blocksPrefix, blocksEnd);
-    return rows.map(([key, row]) => new EventBlock(row, blockKeyOffset(key)));
+    return rows.map(([key, row]) => new EventBlock(row, firstOffsetFromBlockKey(key)));
   }
 
   /** Returns the offsets of the stored events. */
@@ -121,7 +125,7 @@ export class PartitionFixture {
   #open(): Partition {
     const topic = { id: 1, name: "t", ref: "t", settings: this.settings };
     const partition = new Partition(topic, 0);
-    loadPartition(this.store, partition);
+    restorePartitionCounters(this.store, partition);
     return partition;
   }
 }

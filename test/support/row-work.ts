@@ -1,11 +1,11 @@
 /** Measures the cost of a key operation by counting its reads and writes on the transaction. */
-import type { KeyContext } from "../../src/models/keys/keys.ts";
+import type { KeyOperationContext } from "../../src/models/keys/keys.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 import type { KeysFixture } from "./keys-fixture.ts";
 
 export function countRowAccesses(
   db: KeysFixture,
-  operation: (tx: Transaction, at: KeyContext) => unknown,
+  operation: (tx: Transaction, at: KeyOperationContext) => unknown,
 ) {
   const work = { gets: 0, ranges: 0, writes: 0 };
   db.run((tx, at) => {

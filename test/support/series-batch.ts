@@ -1,9 +1,9 @@
 /** Converts readable test points to write batches, and scan results back to points. */
 import type { Column } from "../../src/models/series/columns/column.ts";
-import { fieldType } from "../../src/models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../src/models/series/columns/field-type.ts";
 import type { FieldType } from "../../src/models/series/columns/field-type.ts";
 import type { PointBatch } from "../../src/models/series/columns/series-scan.ts";
-import { timeAtOffset } from "../../src/models/series/catalog/series-time.ts";
+import { windowOffsetToEpochNs } from "../../src/models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../src/models/series/lines/write-batch.ts";
 
 /** A field value. A number is stored as a float, and a bigint as an integer. */
@@ -58,9 +58,9 @@ export function seriesBatch(
 }
 
 export function typeOfValue(value: TestValue): FieldType {
-  if (typeof value === "string") return fieldType.string;
-  if (typeof value === "boolean") return fieldType.boolean;
-  return typeof value === "bigint" ? fieldType.integer : fieldType.float;
+  if (typeof value === "string") return fieldTypeCodes.string;
+  if (typeof value === "boolean") return fieldTypeCodes.boolean;
+  return typeof value === "bigint" ? fieldTypeCodes.integer : fieldTypeCodes.float;
 }
 
 /** Returns the points of the given batches, in order. */
@@ -76,17 +76,17 @@ export function pointsOf(
         const value = valueAt(column, row);
         if (value !== undefined) fields[fieldIds[place] as number] = value;
       }
-      return { time: timeAtOffset(batch.startHour, offset), fields };
+      return { time: windowOffsetToEpochNs(batch.startHour, offset), fields };
     });
   });
 }
 
 export function valueAt(column: Column | undefined, row: number): TestValue | undefined {
   if (column === undefined || column.present?.[row] === 0) return undefined;
-  if (column.type === fieldType.string) return column.values[row] as string;
-  if (column.type === fieldType.boolean) return column.values[row] === 1;
+  if (column.type === fieldTypeCodes.string) return column.values[row] as string;
+  if (column.type === fieldTypeCodes.boolean) return column.values[row] === 1;
   const value = column.values[row] as number | bigint;
-  return column.type === fieldType.integer ? BigInt(value) : (value as number);
+  return column.type === fieldTypeCodes.integer ? BigInt(value) : (value as number);
 }
 
 function nanosOf(time: bigint): bigint {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { StorageDataSource, TagCache } from "../../src/engine/series/state/stored-select-data.ts";
-import { fieldType } from "../../src/models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../src/models/series/columns/field-type.ts";
 import type { SeriesLocation } from "../../src/models/series/columns/series-scan.ts";
 import type { Shard } from "../../src/shard/shard.ts";
 import { seriesBatch } from "./series-batch.ts";
@@ -28,7 +28,7 @@ export async function openSeriesFixture(): Promise<SeriesFixture> {
     const database = catalog.createDatabase(tx, "db");
     const policyId = database.policies[0]?.id ?? 0;
     const cpu = catalog.ensureMeasurement(tx, database, "cpu");
-    catalog.createField(tx, cpu, { name: "v", type: fieldType.float });
+    catalog.createField(tx, cpu, { name: "v", type: fieldTypeCodes.float });
     const measurementId = cpu.id;
     const place = (host: string): SeriesLocation => {
       const found = index.lookUp(tx, measurementId, [["host", host]]);

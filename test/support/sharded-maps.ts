@@ -1,6 +1,6 @@
 /** Helpers for testing ordered maps on simulated shards. */
 import { rowsWithPrefix } from "../../src/engine/layout/rows.ts";
-import { allMapRows } from "../../src/models/zmap/rows.ts";
+import { allZMapRowsRange } from "../../src/models/zmap/rows.ts";
 import type { PipeClient } from "./pipe-client.ts";
 import type { SimulatedShards } from "./simulated-shards.ts";
 
@@ -25,7 +25,7 @@ export async function connectToNamespace(
 /** Returns the number of map entries on each shard. */
 export function entryCounts(all: SimulatedShards): number[] {
   return [...all.storages.keys()].map((shard) => {
-    return rowsWithPrefix(all.engine(shard).shardParts.shard.tip, allMapRows.start).length;
+    return rowsWithPrefix(all.engine(shard).shardParts.shard.tip, allZMapRowsRange.start).length;
   });
 }
 

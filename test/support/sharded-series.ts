@@ -4,7 +4,10 @@ import type { TestContext } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
 import { OFFLOADED_BODY_BYTES_MIN } from "../../src/sharding/points/direct-writes.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
-import { TIME_MAX, TIME_MIN } from "../../src/models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../src/models/series/catalog/series-time.ts";
 import type { WriteReport } from "../../src/models/series/lines/write-report.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { SimulatedShardsOptions } from "./simulated-shards.ts";
@@ -115,8 +118,8 @@ export class SeriesShards {
       const view = storage.view();
       const batches = [...places.values()].flatMap((place) => {
         const scan = view.scan({ ...place, measurementId: 0 }, [], {
-          from: TIME_MIN,
-          to: TIME_MAX,
+          from: POINT_TIME_NS_MIN,
+          to: POINT_TIME_NS_MAX,
         });
         return Array.from(scan, ({ count }) => count);
       });

@@ -1,7 +1,7 @@
 /** The parts of a Redis value, in a form that tests can compare. */
-import type { ValuePart } from "../../src/models/keys/rdb/value-parts.ts";
+import type { RdbValueElement } from "../../src/models/keys/rdb/value-parts.ts";
 
-export function flatParts(parts: readonly ValuePart[]): (Buffer | string | number)[] {
+export function flatParts(parts: readonly RdbValueElement[]): (Buffer | string | number)[] {
   return parts.flatMap((part): (Buffer | string | number)[] => {
     if (part.kind === "hash") return [part.name, part.value];
     if (part.kind === "zset") return [part.value, part.score];

@@ -6,8 +6,8 @@ import { partlyMigratedKeyPrefix } from "../../engine/layout/rows.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import { verifySegments } from "../../log/segments/verify-segments.ts";
-import { findKeysFaults } from "../../models/keys/check-keys.ts";
-import { keysPrefix } from "../../models/keys/rows.ts";
+import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
+import { keysModelPrefix } from "../../models/keys/rows.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { incomingElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
@@ -28,7 +28,7 @@ export async function findKeyspaceFaults(
     // it.
     decodeMutations(Buffer.from(body), {
       put: (key, value) => {
-        if (key.startsWith(keysPrefix) || key.startsWith(partlyMigratedKeyPrefix))
+        if (key.startsWith(keysModelPrefix) || key.startsWith(partlyMigratedKeyPrefix))
           store.put(key, value);
       },
       delete: (key) => store.delete(key),
@@ -37,7 +37,7 @@ export async function findKeyspaceFaults(
   };
   for await (const _ of verifySegments(disk, directory, { onRecord }));
   const faults: string[] = [];
-  for (const { problem } of findKeysFaults(store.tip, incomingElementPrefixes(store.tip))) {
+  for (const { problem } of findKeyIntegrityFaults(store.tip, incomingElementPrefixes(store.tip))) {
     if (faults.push(problem) >= FAULTS_MAX) break;
   }
   return faults;

@@ -9,20 +9,24 @@ import {
   groupsPrefix,
   encodeJsonRowValue,
   perTopicPrefixes,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
-  scopedTopicPrefix,
-  topicPrefix,
+  namespacedTopicPrefix,
+  globalTopicRowPrefix,
 } from "../../models/events/topics/rows.ts";
-import { rowKinds } from "../../models/keys/rows.ts";
-import { baseNamespaceId, DATABASE_IDS_START } from "../../models/namespaces/databases.ts";
-import { childRowRange, decodeNamespace, nextIdKey } from "../../models/namespaces/rows.ts";
+import { rowPrefixByKind } from "../../models/keys/rows.ts";
+import { baseNamespaceId, NUMBERED_DATABASE_IDS_START } from "../../models/namespaces/databases.ts";
 import {
-  countersKey as seriesKey,
+  childNamespacesRange,
+  decodeNamespace,
+  nextNamespaceIdKey,
+} from "../../models/namespaces/rows.ts";
+import {
+  catalogIdCountersKey as seriesKey,
   databasePrefix,
   measurementPrefix,
 } from "../../models/series/catalog/catalog-rows.ts";
-import type { CatalogCounters, DatabaseRow } from "../../models/series/catalog/catalog-rows.ts";
+import type { CatalogIdCounters, DatabaseRow } from "../../models/series/catalog/catalog-rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
 const ID_MARGIN = 1_000_000;
@@ -31,7 +35,7 @@ const ID_MARGIN = 1_000_000;
 export function rebuildCounterRow(view: ReadView, row: Key): Uint8Array | undefined {
   if (row === eventsKey) return encodeJsonRowValue(eventsCounters(view));
   if (row === seriesKey) return encodeJsonRowValue(seriesCounters(view));
-  if (row !== nextIdKey) return undefined;
+  if (row !== nextNamespaceIdKey) return undefined;
   const next = Buffer.alloc(4);
   next.writeUInt32LE(ID_MARGIN + newestNamespace(view));
   return next;
@@ -45,15 +49,15 @@ function eventsCounters(view: ReadView): { nextTopicId: number; nextGroupId: num
       ID_MARGIN +
       Math.max(
         ...topics,
-        highestIdInValues(view, topicPrefix),
-        highestIdInValues(view, scopedTopicPrefix),
+        highestIdInValues(view, globalTopicRowPrefix),
+        highestIdInValues(view, namespacedTopicPrefix),
       ),
     nextGroupId: ID_MARGIN + highestIdInValues(view, groupRows),
   };
 }
 
-function seriesCounters(view: ReadView): CatalogCounters {
-  const end = prefixEnd(databasePrefix);
+function seriesCounters(view: ReadView): CatalogIdCounters {
+  const end = prefixUpperBound(databasePrefix);
   const policies = Array.from(view.range(databasePrefix, end), ([, value]) => {
     return Math.max(0, ...decodeJsonRowValue<DatabaseRow>(value).policies.map(({ id }) => id));
   });
@@ -65,10 +69,10 @@ function seriesCounters(view: ReadView): CatalogCounters {
 }
 
 function newestNamespace(view: ReadView): number {
-  const prefix = childRowRange(0).start.slice(0, 2);
+  const prefix = childNamespacesRange(0).start.slice(0, 2);
   let newest = 0;
-  for (const kind of [rowKinds.header, "Z", scopedTopicPrefix]) {
-    for (const end of [kind + encodeKeyU32(DATABASE_IDS_START), keyAfterPrefix(kind)]) {
+  for (const kind of [rowPrefixByKind.header, "Z", namespacedTopicPrefix]) {
+    for (const end of [kind + encodeKeyU32(NUMBERED_DATABASE_IDS_START), keyAfterPrefix(kind)]) {
       const [last] = view.range(kind, end, { reverse: true, limit: 1 });
       if (last !== undefined)
         newest = Math.max(newest, baseNamespaceId(readKeyU32(last[0], kind.length)));

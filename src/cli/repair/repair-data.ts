@@ -19,7 +19,7 @@ import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { acceptLogEnd, readLocalLogState } from "../../sharding/links/log-ends.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
-import { findKeysFaults } from "../../models/keys/check-keys.ts";
+import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -201,7 +201,7 @@ class DataRepair implements RepairReport {
   }
 
   async #repairKeys(shard: Shard): Promise<void> {
-    const faults = [...findKeysFaults(shard.tip, incomingElementPrefixes(shard.tip))];
+    const faults = [...findKeyIntegrityFaults(shard.tip, incomingElementPrefixes(shard.tip))];
     const losses = faults.filter(({ isLoss }) => isLoss === true);
     for (const { problem } of losses) this.lost.push(problem);
     if (losses.length > 0 && !this.#acceptLoss) return;

@@ -7,7 +7,7 @@
  * instead, because the user expects that command to be part of the transaction.
  */
 import { isUtf8 } from "node:buffer";
-import { databasePath } from "../../models/namespaces/databases.ts";
+import { numberedDatabasePath } from "../../models/namespaces/databases.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import { ConnectionError } from "../connection-error.ts";
 import { ServerError, usageError } from "./failures.ts";
@@ -249,5 +249,5 @@ async function followSelect(run: CommandContext, database: number): Promise<void
   if (namespace === undefined && database === 0) return;
   const words = ["NAMESPACE", "CURRENT"].map((word) => Buffer.from(word));
   const current = namespace ?? String(await runRedisOverHttp(run, words));
-  run.session.namespace = databasePath(current, database);
+  run.session.namespace = numberedDatabasePath(current, database);
 }

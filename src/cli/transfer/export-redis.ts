@@ -3,7 +3,7 @@
  * running Redis.
  */
 import { CronosError } from "../../base/errors.ts";
-import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
+import { DATABASES_PER_NAMESPACE } from "../../models/namespaces/databases.ts";
 import { RespError } from "../reply-reader.ts";
 import { withOutputFileWriter } from "./output.ts";
 import { scanRedisKeyPages } from "./read-redis.ts";
@@ -35,7 +35,7 @@ export async function exportRedis(
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   const from = await openCronosRespClient(given, { createsNamespace: false });
-  const keys = keysOf(from, database === undefined ? DATABASE_COUNT : 1, tally);
+  const keys = keysOf(from, database === undefined ? DATABASES_PER_NAMESPACE : 1, tally);
   let to: RedisClusterRouter | undefined;
   try {
     if (database !== undefined && database > 0 && given.namespace === undefined) {

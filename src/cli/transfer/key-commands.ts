@@ -2,12 +2,12 @@
  * Builds the Redis commands that write a key. The chunks of a large key must be passed in order.
  */
 import { keyToBytes, KEY_U48_MAX } from "../../base/key.ts";
-import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
-import { idText } from "../../models/keys/streams/stream-id.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
+import { formatStreamId } from "../../models/keys/streams/stream-id.ts";
 import type { RedisKeyWithValue } from "./redis-keys.ts";
 import type { RespCommand } from "./pipelined-resp-client.ts";
 
-const addCommandByKind: Readonly<Partial<Record<ValuePart["kind"], string>>> = {
+const addCommandByKind: Readonly<Partial<Record<RdbValueElement["kind"], string>>> = {
   hash: "HSET",
   list: "RPUSH",
   set: "SADD",
@@ -39,23 +39,34 @@ export class RedisWriteCommandBuilder {
     return expiresAt === undefined ? commands : [...commands, ["PEXPIREAT", key, expiresAt]];
   }
 
-  #streamCommand(key: Buffer, part: ValuePart): RespCommand {
+  #streamCommand(key: Buffer, part: RdbValueElement): RespCommand {
     switch (part.kind) {
       case "stream": {
         const { lastId, entriesAdded, maxDeletedId } = part;
-        const deleted = ["MAXDELETEDID", idText(maxDeletedId < lastId ? maxDeletedId : lastId)];
-        return ["XSETID", key, idText(lastId), "ENTRIESADDED", entriesAdded, ...deleted];
+        const deleted = [
+          "MAXDELETEDID",
+          formatStreamId(maxDeletedId < lastId ? maxDeletedId : lastId),
+        ];
+        return ["XSETID", key, formatStreamId(lastId), "ENTRIESADDED", entriesAdded, ...deleted];
       }
       case "group": {
         this.#group = keyToBytes(part.name);
-        const position = [idText(part.lastId), "ENTRIESREAD", part.entriesRead];
+        const position = [formatStreamId(part.lastId), "ENTRIESREAD", part.entriesRead];
         return ["XGROUP", "CREATE", key, this.#group, ...position];
       }
       case "consumer":
         return ["XGROUP", "CREATECONSUMER", key, this.#group, keyToBytes(part.name)];
       case "pending": {
         const how = ["TIME", part.deliveredAt, "RETRYCOUNT", part.deliveries, "FORCE", "JUSTID"];
-        return ["XCLAIM", key, this.#group, keyToBytes(part.consumer), 0, idText(part.id), ...how];
+        return [
+          "XCLAIM",
+          key,
+          this.#group,
+          keyToBytes(part.consumer),
+          0,
+          formatStreamId(part.id),
+          ...how,
+        ];
       }
       default:
         return ["XADD", key, ...argumentsOf(part)];
@@ -63,8 +74,8 @@ export class RedisWriteCommandBuilder {
   }
 }
 
-function argumentsOf(part: ValuePart): RespCommand {
-  if (part.kind === "entry") return [idText(part.id), ...part.fields];
+function argumentsOf(part: RdbValueElement): RespCommand {
+  if (part.kind === "entry") return [formatStreamId(part.id), ...part.fields];
   if (part.kind === "hash") return [part.name, part.value];
   if (part.kind === "zset") return [String(part.score).replace("Infinity", "inf"), part.value];
   return "value" in part ? [part.value] : [];

@@ -13,8 +13,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import {
-  byte,
-  endOfContent,
+  asciiCodes,
+  endOfLineContent,
   endOfLine,
   skipWhitespace,
 } from "../../models/series/lines/line-scan.ts";
@@ -82,21 +82,21 @@ class LineBlockSplitter {
    */
   *cut(bytes: Buffer, isLast: boolean): Generator<LineProtocolBlock | DdlLine, Buffer, undefined> {
     let points: PointLineByteRange[] = [];
-    const quotes = finder(bytes, byte.quote);
-    const backslashes = finder(bytes, byte.backslash);
-    const lineFeeds = finder(bytes, byte.newline);
+    const quotes = finder(bytes, asciiCodes.quote);
+    const backslashes = finder(bytes, asciiCodes.backslash);
+    const lineFeeds = finder(bytes, asciiCodes.newline);
     let at = 0;
     while (at < bytes.length) {
       const feed = lineFeeds(at);
       const start = skipWhitespace(bytes, at, feed);
-      const isPoint = !this.#isDefinitions && bytes[start] !== byte.hash;
+      const isPoint = !this.#isDefinitions && bytes[start] !== asciiCodes.hash;
       const mayContinue = isPoint && Math.min(quotes(at), backslashes(at)) < feed;
       const next = mayContinue ? endOfLine(bytes, at, bytes.length) : feed;
       // Wait for more input near the end of the chunk, because the parser looks two bytes past a
       // backslash.
       if (next + 2 >= bytes.length && !isLast) break;
       const line = this.#line++;
-      const end = endOfContent(bytes, at, next);
+      const end = endOfLineContent(bytes, at, next);
       for (let inner = feed; inner < next; inner = lineFeeds(inner + 1)) this.#line++;
       at = next + 1;
       if (isPoint && start < end && line > this.#skipped) points.push({ line, start, end });

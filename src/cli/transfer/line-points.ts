@@ -1,6 +1,6 @@
 /** Reads lines of line protocol with the server's parser, so both reject the same lines. */
 import { isUtf8 } from "node:buffer";
-import { precisionOf, pointTimeFromMs } from "../../models/series/catalog/precision.ts";
+import { parsePrecisionName, pointTimeFromMs } from "../../models/series/catalog/precision.ts";
 import type { PointTime } from "../../models/series/catalog/precision.ts";
 import { fieldTypeName } from "../../models/series/columns/field-type.ts";
 import { fromBinaryString } from "../../models/series/index/series-tags.ts";
@@ -9,14 +9,14 @@ import {
   appendLikelyCause,
 } from "../../models/series/lines/parse-error-hints.ts";
 import {
-  byte,
+  asciiCodes,
   endOfFieldKey,
   endOfFieldValue,
   parseMeasurementName,
   scanLine,
   binaryStringAt,
 } from "../../models/series/lines/line-scan.ts";
-import type { LineParts, ByteSpan } from "../../models/series/lines/line-scan.ts";
+import type { LineByteRanges, ByteSpan } from "../../models/series/lines/line-scan.ts";
 import { timeColumnName, unescapeName } from "../../models/series/lines/line-text.ts";
 import {
   parseLineFields,
@@ -45,7 +45,7 @@ export interface LineProtocolPoint {
   readonly series: LineProtocolSeries;
   readonly fields: readonly PointField[];
   readonly time: PointTime;
-  readonly parts: LineParts;
+  readonly parts: LineByteRanges;
 }
 
 export class LineProtocolPointParser {
@@ -56,7 +56,7 @@ export class LineProtocolPointParser {
 
   /** `nowMs` is the time of lines without a timestamp. */
   constructor({ bytes, points, target }: LineProtocolBlock, nowMs: number) {
-    const precision = precisionOf(target.precision ?? "");
+    const precision = parsePrecisionName(target.precision ?? "");
     this.#bytes = bytes;
     this.#source = { bytes, precision, now: pointTimeFromMs(nowMs, precision) };
     this.#isForeign = !isUtf8(bytes.subarray(points[0]?.start, points.at(-1)?.end));
@@ -73,7 +73,7 @@ export class LineProtocolPointParser {
     if (typeof parts === "string" || typeof time === "string") {
       const text = bytes.toString("utf8", start, Math.min(end, start + SHOWN_MAX));
       const reason = foreign ?? appendLikelyCause(text, String(time).slice(0, SHOWN_MAX));
-      const hasMore = bytes.subarray(start, end).includes(byte.newline);
+      const hasMore = bytes.subarray(start, end).includes(asciiCodes.newline);
       const more = hasMore ? "; the lines that its quotes enclose are refused with it" : "";
       return `unable to parse '${text}${end > start + SHOWN_MAX ? "…" : ""}': ${reason}${more}`;
     }
@@ -108,7 +108,7 @@ export class LineProtocolPointParser {
     return found;
   }
 
-  #seriesOf(parts: LineParts): LineProtocolSeries {
+  #seriesOf(parts: LineByteRanges): LineProtocolSeries {
     const key = binaryStringAt(this.#bytes, parts.key.start, parts.key.end);
     let series = this.#series.get(key);
     if (series !== undefined) return series;

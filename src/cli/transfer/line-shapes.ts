@@ -3,7 +3,7 @@
  * line in the same shard group, so they are accepted too. One regular expression recognizes such
  * lines, and all others are fully parsed.
  */
-import { precisionOf } from "../../models/series/catalog/precision.ts";
+import { parsePrecisionName } from "../../models/series/catalog/precision.ts";
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { binaryStringAt } from "../../models/series/lines/line-scan.ts";
 import type { LineProtocolBlock, PointLineByteRange } from "./line-blocks.ts";
@@ -61,7 +61,7 @@ export class ValidLinePatternCache {
     if (bytes !== this.#bytes) this.#text = bytes.toString("latin1");
     this.#target = target;
     this.#bytes = bytes;
-    this.#unitNs = precisionOf(target.precision ?? "").ns;
+    this.#unitNs = parsePrecisionName(target.precision ?? "").ns;
   }
 
   /**

@@ -6,9 +6,9 @@ import {
   RdbInput,
   RDB_STRING_BYTES_MAX,
 } from "../../models/keys/rdb/rdb-input.ts";
-import type { RdbReader } from "../../models/keys/rdb/rdb-input.ts";
-import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
-import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
+import type { RdbParseGenerator } from "../../models/keys/rdb/rdb-input.ts";
+import { rdbElementByteSize } from "../../models/keys/rdb/value-parts.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
 import { KEY_PIECE_BYTES_MAX, KEY_PIECE_ELEMENTS_MAX } from "./redis-keys.ts";
 
 export class RdbStreamReader {
@@ -84,9 +84,11 @@ export class RdbStreamReader {
    * Yields the elements of a value in batches, bounded by KEY_PIECE_ELEMENTS_MAX and
    * KEY_PIECE_BYTES_MAX.
    */
-  async *value(read: (input: RdbInput) => RdbReader<void, ValuePart>): AsyncGenerator<ValuePart[]> {
+  async *value(
+    read: (input: RdbInput) => RdbParseGenerator<void, RdbValueElement>,
+  ): AsyncGenerator<RdbValueElement[]> {
     const reading = read(this.#input);
-    let parts: ValuePart[] = [];
+    let parts: RdbValueElement[] = [];
     let bytes = 0;
     for (let step = reading.next(); step.done !== true;) {
       const { value } = step;
@@ -94,7 +96,7 @@ export class RdbStreamReader {
         step = reading.next(await this.bytes(value));
         continue;
       }
-      bytes += bytesOfPart(value);
+      bytes += rdbElementByteSize(value);
       if (parts.push(value) === KEY_PIECE_ELEMENTS_MAX || bytes >= KEY_PIECE_BYTES_MAX) {
         yield parts;
         parts = [];
@@ -105,7 +107,7 @@ export class RdbStreamReader {
     if (parts.length > 0) yield parts;
   }
 
-  async #read<T>(reading: RdbReader<T>): Promise<T> {
+  async #read<T>(reading: RdbParseGenerator<T>): Promise<T> {
     let step = reading.next();
     while (step.done !== true) step = reading.next(await this.bytes(step.value));
     return step.value;

@@ -1,9 +1,13 @@
 /** Reads the value of one key of a running server, page by page. */
 import { must } from "../../base/assert.ts";
 import { keyFromBytes } from "../../base/key.ts";
-import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
 import { parseDouble } from "../../models/keys/sorted/scores.ts";
-import { adjacentId, idText, parseId } from "../../models/keys/streams/stream-id.ts";
+import {
+  adjacentStreamId,
+  formatStreamId,
+  parseStreamId,
+} from "../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../models/keys/streams/stream-id.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
@@ -27,7 +31,7 @@ interface Page {
 
 interface PagedType {
   command(key: Buffer, page: Page): RespCommand;
-  parse(reply: RespReply, page: Page): { parts: ValuePart[]; next?: string | undefined };
+  parse(reply: RespReply, page: Page): { parts: RdbValueElement[]; next?: string | undefined };
 }
 
 /** The reader for each key type, keyed by the reply to TYPE. */
@@ -86,7 +90,7 @@ export async function* readRedisKeyElements(
   link: PipelinedRespClient,
   { key, type, first }: KeyWithFirstPage,
   now: () => number,
-): AsyncGenerator<readonly ValuePart[], void> {
+): AsyncGenerator<readonly RdbValueElement[], void> {
   const { command, parse } = must(types[type]);
   for (let page = firstPage, reply = nullIfDeleted(link, first); reply !== null;) {
     const { parts, next } = parse(reply, page);
@@ -108,7 +112,7 @@ async function* readGroups(
   link: PipelinedRespClient,
   key: Buffer,
   now: () => number,
-): AsyncGenerator<ValuePart[], void> {
+): AsyncGenerator<RdbValueElement[], void> {
   const list = async (...command: RespCommand) => ((await ask(link, command)) ?? []) as RespReply[];
   const about = fieldsOf(await list("XINFO", "STREAM", key));
   if (about.size === 0) return;
@@ -134,13 +138,13 @@ async function* readGroups(
   }
 }
 
-function pendingOf(reply: RespReply, now: number): ValuePart & { kind: "pending" } {
+function pendingOf(reply: RespReply, now: number): RdbValueElement & { kind: "pending" } {
   const [id, owner, idleMs, deliveries] = reply as [Buffer, Buffer, number, number];
   const deliveredAt = idleMs < 0 ? 0 : Math.max(0, now - idleMs);
   return { kind: "pending", id: idOf(id), consumer: keyFromBytes(owner), deliveredAt, deliveries };
 }
 
-function scanned(name: string, partsOf: (flat: readonly Buffer[]) => ValuePart[]): PagedType {
+function scanned(name: string, partsOf: (flat: readonly Buffer[]) => RdbValueElement[]): PagedType {
   return {
     command: (key, { from, count }) => [name, key, from, "COUNT", count],
     parse: (reply) => {
@@ -172,11 +176,11 @@ function fieldsOf(reply: RespReply): ReadonlyMap<string, RespReply> {
 }
 
 function idOf(text: RespReply | undefined): StreamId {
-  return must(parseId(String(text)));
+  return must(parseStreamId(String(text)));
 }
 
 /** Returns the next possible stream id, because exclusive ranges would require Redis 6.2. */
 function idAfter(id: StreamId | undefined): string | undefined {
-  const next = id && adjacentId(id, 1);
-  return next && idText(next);
+  const next = id && adjacentStreamId(id, 1);
+  return next && formatStreamId(next);
 }

@@ -5,8 +5,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { invalidDumpError } from "../../models/keys/rdb/rdb-input.ts";
-import { redis8StreamTypes, readStream } from "../../models/keys/rdb/read-stream.ts";
-import { valueReaders } from "../../models/keys/rdb/read-value.ts";
+import { redis8StreamTypeCodes, readRdbStreamValue } from "../../models/keys/rdb/read-stream.ts";
+import { valueReadersByRdbType } from "../../models/keys/rdb/read-value.ts";
 import { appendOnlyFileError, RdbStreamReader } from "./rdb-bytes.ts";
 import { EXPIRING_HASH_DESCRIPTION, isWantedDatabase, formatKeyForMessage } from "./redis-keys.ts";
 import type { DatabaseStartMarker, UnsupportedKey, RedisKeyWithValue } from "./redis-keys.ts";
@@ -114,11 +114,11 @@ async function* readValue(
   type: number,
   isValkey: boolean,
 ): AsyncGenerator<RedisKeyWithValue["parts"] | string | undefined, void, undefined> {
-  const read = valueReaders[type];
+  const read = valueReadersByRdbType[type];
   if (read !== undefined) yield* from.value(read);
   else if (isValkey && type > SHARED_TYPE_MAX) yield await skipValkeyValue(from, type);
-  else if (Object.values(redis8StreamTypes).includes(type)) {
-    yield* from.value((input) => readStream(input, type));
+  else if (Object.values(redis8StreamTypeCodes).includes(type)) {
+    yield* from.value((input) => readRdbStreamValue(input, type));
   } else yield await skipValue(from, type);
 }
 

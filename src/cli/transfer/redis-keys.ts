@@ -2,15 +2,15 @@
  * Defines how Redis keys are represented during imports and exports. Large keys are transferred in
  * pieces.
  */
-import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
-import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
-import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
+import { rdbElementByteSize } from "../../models/keys/rdb/value-parts.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
+import { DATABASES_PER_NAMESPACE } from "../../models/namespaces/databases.ts";
 
 /** A key, or a piece of a large one. */
 export interface RedisKeyWithValue {
   readonly key: Buffer;
   /** The elements of the value. There is at least one. */
-  readonly parts: readonly ValuePart[];
+  readonly parts: readonly RdbValueElement[];
   /** The expiry time in Unix milliseconds, or undefined if the key does not expire. */
   readonly expiresAt: number | undefined;
   /** True if this piece continues the previous piece's key. */
@@ -35,7 +35,7 @@ export interface DatabaseStartMarker {
  * CronosDB supports.
  */
 export function isWantedDatabase(database: number, wanted: number | undefined): boolean {
-  return wanted === undefined ? database < DATABASE_COUNT : database === wanted;
+  return wanted === undefined ? database < DATABASES_PER_NAMESPACE : database === wanted;
 }
 
 export const EXPIRING_HASH_DESCRIPTION = "a hash with fields that expire";
@@ -63,7 +63,7 @@ export function keyAndValueByteLength({
   key,
   parts,
 }: Pick<RedisKeyWithValue, "key" | "parts">): number {
-  return parts.reduce((sum, part) => sum + bytesOfPart(part), key.length);
+  return parts.reduce((sum, part) => sum + rdbElementByteSize(part), key.length);
 }
 
 /**
@@ -75,7 +75,7 @@ export function* splitKeyIntoPieces(whole: RedisKeyWithValue): Generator<RedisKe
   let first = 0;
   let bytes = 0;
   for (const [at, part] of parts.entries()) {
-    const size = bytesOfPart(part);
+    const size = rdbElementByteSize(part);
     if (
       at > first &&
       (bytes + size > KEY_PIECE_BYTES_MAX || at - first === KEY_PIECE_ELEMENTS_MAX)

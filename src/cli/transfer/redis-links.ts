@@ -2,8 +2,8 @@
 import { CronosError } from "../../base/errors.ts";
 import {
   baseNamespacePath,
-  databaseOfPath,
-  DATABASE_COUNT,
+  databaseNumberFromPath,
+  DATABASES_PER_NAMESPACE,
 } from "../../models/namespaces/databases.ts";
 import { urlWithoutCredentials, parseServerUrl } from "../http-target.ts";
 import { PipelinedRespClient } from "./pipelined-resp-client.ts";
@@ -38,13 +38,14 @@ export function redisDatabaseNumberIfGiven(
   given: RedisTransferFlags,
 ): number | undefined {
   const isInUrl = isRedisUrl(urlOrPath) && parseServerUrl(urlOrPath).pathname.length > 1;
-  const isNamed = isInUrl || given.db !== undefined || databaseOfPath(given.namespace ?? "") > 0;
+  const isNamed =
+    isInUrl || given.db !== undefined || databaseNumberFromPath(given.namespace ?? "") > 0;
   return isNamed ? redisDatabaseNumber(urlOrPath, given.db) : undefined;
 }
 
 /** A note for users who expect `--db` to select the database on both sides. */
 export function databaseRenumberedMessage(from: number, to: number): string {
-  const other = `--namespace global..db${Math.min(Math.max(from, to), DATABASE_COUNT - 1)}`;
+  const other = `--namespace global..db${Math.min(Math.max(from, to), DATABASES_PER_NAMESPACE - 1)}`;
   return `Database ${from} goes into database ${to}; ${other} selects another one in CronosDB`;
 }
 

@@ -5,11 +5,14 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
-import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
-import type { StreamPart } from "../../models/keys/rdb/value-parts.ts";
-import { writeCountersAndGroups, writeStreamNode } from "../../models/keys/rdb/write-stream.ts";
-import type { DumpedGroup } from "../../models/keys/rdb/write-stream.ts";
-import { lowestId } from "../../models/keys/streams/stream-id.ts";
+import { rdbElementByteSize } from "../../models/keys/rdb/value-parts.ts";
+import type { RdbStreamElement } from "../../models/keys/rdb/value-parts.ts";
+import {
+  writeStreamCountersAndGroups,
+  writeStreamNode,
+} from "../../models/keys/rdb/write-stream.ts";
+import type { RdbConsumerGroup } from "../../models/keys/rdb/write-stream.ts";
+import { lowestStreamId } from "../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES_DEFAULT } from "../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../models/keys/streams/stream.ts";
 import type { PendingEntry } from "../../models/keys/streams/stream-rows.ts";
@@ -18,19 +21,20 @@ import { KEY_PIECE_BYTES_MAX } from "./redis-keys.ts";
 export class RedisStreamRdbEncoder {
   readonly #nodes: Buffer[] = [];
   readonly #entries: StreamEntry[] = [];
-  readonly #groups: (DumpedGroup & { pending: PendingEntry[]; seenAt: Map<Key, number> })[] = [];
-  readonly #ids = { firstId: lowestId, lastId: lowestId, maxDeletedId: lowestId };
+  readonly #groups: (RdbConsumerGroup & { pending: PendingEntry[]; seenAt: Map<Key, number> })[] =
+    [];
+  readonly #ids = { firstId: lowestStreamId, lastId: lowestStreamId, maxDeletedId: lowestStreamId };
   #entriesAdded = 0;
   #length = 0;
   #bytes = 0;
 
-  add(part: StreamPart): void {
+  add(part: RdbStreamElement): void {
     const ids = this.#ids;
     const group = this.#groups.at(-1);
     if (part.kind === "entry") {
       if (this.#length++ === 0) ids.firstId = part.id;
       ids.lastId = part.id;
-      this.#bytes += bytesOfPart(part);
+      this.#bytes += rdbElementByteSize(part);
       if (this.#entries.push(part) === BLOCK_ENTRIES_DEFAULT || this.#bytes > KEY_PIECE_BYTES_MAX)
         this.#endNode();
     } else if (part.kind === "stream") {
@@ -46,7 +50,11 @@ export class RedisStreamRdbEncoder {
     if (this.#entries.length > 0) this.#endNode();
     const end = new RdbOutput();
     const entriesAdded = Math.max(this.#entriesAdded, this.#length);
-    writeCountersAndGroups(end, { ...this.#ids, entriesAdded, length: this.#length }, this.#groups);
+    writeStreamCountersAndGroups(
+      end,
+      { ...this.#ids, entriesAdded, length: this.#length },
+      this.#groups,
+    );
     return [new RdbOutput().length(this.#nodes.length).written, ...this.#nodes, end.written];
   }
 

@@ -4,7 +4,7 @@
  */
 import { hash as digest } from "node:crypto";
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import { parsePath } from "../../models/namespaces/namespace-path.ts";
+import { parseNamespacePath } from "../../models/namespaces/namespace-path.ts";
 import type { StoredUserState } from "./access.ts";
 import {
   unrestrictedUserState,
@@ -226,7 +226,7 @@ function withoutHome({ home: _, ...state }: StoredUserState): StoredUserState {
 /** Validates the syntax of a home namespace. Permission is checked later, on each use. */
 function checkedHome(name: string): string {
   try {
-    parsePath(Buffer.from(name, "latin1").toString("utf8"));
+    parseNamespacePath(Buffer.from(name, "latin1").toString("utf8"));
     return name;
   } catch (error) {
     throw new InvalidAclRuleError(toCronosError(error).message);

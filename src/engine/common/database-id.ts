@@ -1,6 +1,6 @@
 /** Identifies a database. All nodes of a cluster share the id, and a restored backup keeps it. */
 import { createHash } from "node:crypto";
-import { deliverySecretKey } from "../../models/events/topics/rows.ts";
+import { deliveryIdSecretKey } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
 const DIGITS = 12;
@@ -11,6 +11,6 @@ const DIGITS = 12;
  * start.
  */
 export function databaseId(view: ReadView): string | undefined {
-  const key = view.get(deliverySecretKey);
+  const key = view.get(deliveryIdSecretKey);
   return key && createHash("sha256").update(key).digest("hex").slice(0, DIGITS);
 }

@@ -10,13 +10,17 @@ import {
 import {
   partitionBlocksPrefix,
   catalogCountersKey,
-  groupKey,
+  groupRowKey,
   leasesPrefix,
-  topicKey,
+  topicRowKey,
 } from "../../models/events/topics/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
-import { childKey, nextIdKey } from "../../models/namespaces/rows.ts";
-import { blockWindowPrefix, chunkKey, windowStatsKey } from "../../models/series/catalog/rows.ts";
+import { childNamespaceKey, nextNamespaceIdKey } from "../../models/namespaces/rows.ts";
+import {
+  windowBlocksPrefix,
+  pointChunkRowKey,
+  windowStatsKey,
+} from "../../models/series/catalog/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { describeRow } from "./row-name.ts";
 
@@ -42,17 +46,17 @@ const cases: readonly (readonly [row: string, name: string])[] = [
   [`${documentRowPrefix(1)}a`, "a document"],
   [`${indexEntryPrefix(1)}a`, "a value in an index of documents"],
   [watchedScopesKey, "shared data of all buckets"],
-  [childKey(3, "orders"), "namespace orders"],
-  [nextIdKey, "namespaces"],
-  [topicKey("mail"), "topic mail"],
-  [topicKey({ namespaceId: 7, name: "mail" }), "topic mail in namespace shop"],
+  [childNamespaceKey(3, "orders"), "namespace orders"],
+  [nextNamespaceIdKey, "namespaces"],
+  [topicRowKey("mail"), "topic mail"],
+  [topicRowKey({ namespaceId: 7, name: "mail" }), "topic mail in namespace shop"],
   [catalogCountersKey, "shared data of all topics"],
   [`${partitionBlocksPrefix(3, 0)}\0\0\0\0\0\0`, "events of topic mail"],
-  [groupKey(4, "g"), "a group of topic number 4"],
+  [groupRowKey(4, "g"), "a group of topic number 4"],
   [leasesPrefix(3, 1), "state of deliveries of topic mail"],
   [windowStatsKey({ policyId: 1, startHour: 24 }), "time series"],
-  [blockWindowPrefix({ policyId: 1, startHour: 24 }), "points from 1970-01-02T00:00:00.000Z on"],
-  [chunkKey({ head: 1, record: 2, place: 3 }), "recently written points"],
+  [windowBlocksPrefix({ policyId: 1, startHour: 24 }), "points from 1970-01-02T00:00:00.000Z on"],
+  [pointChunkRowKey({ head: 1, record: 2, place: 3 }), "recently written points"],
   ["Aann", "user ann"],
   ["T\x00token", "outcome of a transaction"],
   ["?\x01", "row ?\\x01"],

@@ -11,14 +11,22 @@ import {
 } from "../../models/documents/rows.ts";
 import {
   perTopicPrefixes,
-  readTopicKey,
-  scopedTopicPrefix,
-  topicPrefix,
+  decodeTopicRowKey,
+  namespacedTopicPrefix,
+  globalTopicRowPrefix,
 } from "../../models/events/topics/rows.ts";
 import { topicRefName, topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
-import { SHORTENED_NAME_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
+import {
+  SHORTENED_NAME_BYTES,
+  decodeExpiryRowKey,
+  rowPrefixByKind,
+} from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
-import { blockPrefix, chunkPrefix, readWindowStatsKey } from "../../models/series/catalog/rows.ts";
+import {
+  pointBlockPrefix,
+  pointChunkRowPrefix,
+  readWindowStatsKey,
+} from "../../models/series/catalog/rows.ts";
 
 /** The maximum number of characters shown of a name. */
 const SHOWN_MAX = 200;
@@ -51,15 +59,15 @@ export function describeRow(
   if (row.startsWith("O\x01")) return "the session of a browser";
   if (row.startsWith("O\x02")) return "the note of an operator's change";
   if (!row.startsWith("K") || row.length < 6) return `row ${printable(row)}`;
-  if (row.startsWith(rowKinds.expiry)) {
-    const { namespaceId, tail } = readExpiryKey(row);
+  if (row.startsWith(rowPrefixByKind.expiry)) {
+    const { namespaceId, tail } = decodeExpiryRowKey(row);
     return inNamespace(`expiry of key ${printable(tail)}`, namespaceId);
   }
   const id = readKeyU32(row, 2);
   const tail = row.slice(6);
-  if (row.startsWith(rowKinds.count)) return inNamespace("the number of keys", id);
-  if (row.startsWith(rowKinds.header)) return inNamespace(`key ${printable(tail)}`, id);
-  if (row.startsWith(rowKinds.element)) {
+  if (row.startsWith(rowPrefixByKind.count)) return inNamespace("the number of keys", id);
+  if (row.startsWith(rowPrefixByKind.header)) return inNamespace(`key ${printable(tail)}`, id);
+  if (row.startsWith(rowPrefixByKind.element)) {
     return inNamespace("an element of a list, set, sorted set or stream", id);
   }
   const { bytes: key, next } = readKeyBytes(tail, 0);
@@ -91,8 +99,8 @@ function eventsRowName(
   inNamespace: (name: string, id: number) => string,
   topicName: NameLookup,
 ): string {
-  if (row.startsWith(topicPrefix) || row.startsWith(scopedTopicPrefix)) {
-    const topic = readTopicKey(row);
+  if (row.startsWith(globalTopicRowPrefix) || row.startsWith(namespacedTopicPrefix)) {
+    const topic = decodeTopicRowKey(row);
     return inNamespace(`topic ${topicRefName(topic)}`, topicRefNamespaceId(topic));
   }
   if (!perTopicPrefixes.some((prefix) => row.startsWith(prefix)) || row.length < 6) {
@@ -122,9 +130,9 @@ function documentsRowName(row: Key, inNamespace: (name: string, id: number) => s
 }
 
 function seriesRowName(row: Key): string {
-  const isPoints = row.startsWith(blockPrefix) || row.startsWith(chunkPrefix);
+  const isPoints = row.startsWith(pointBlockPrefix) || row.startsWith(pointChunkRowPrefix);
   if (!isPoints) return row.startsWith(catalogPrefix) ? "definition of time series" : "time series";
-  if (row.startsWith(chunkPrefix) || row.length < 10) return "recently written points";
+  if (row.startsWith(pointChunkRowPrefix) || row.length < 10) return "recently written points";
   const { startHour } = readWindowStatsKey(row);
   return `points from ${new Date(startHour * 3_600_000).toISOString()} on`;
 }

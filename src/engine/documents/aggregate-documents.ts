@@ -6,7 +6,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placement.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
+import type { TextAndGeoIndexes } from "../../mql/filter/search-indexes.ts";
 import { toEncoded } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
@@ -129,7 +129,7 @@ export function compileAggregate(
   const namespace = name === "" ? undefined : buckets.namespaceOf(context);
   const source = namespace && resolveViews(buckets, context.view(), { namespace, name });
   const spec = source === undefined ? request : expandView(request, source);
-  const searchIndexesOf = (other: string): SearchIndexes | undefined => {
+  const searchIndexesOf = (other: string): TextAndGeoIndexes | undefined => {
     const found = namespace && resolveViews(buckets, context.view(), { namespace, name: other });
     return found?.pipeline === undefined ? indexesOf(found?.bucket) : undefined;
   };
@@ -139,7 +139,7 @@ export function compileAggregate(
   return { asked: spec, bucket: source?.bucket, environment, pipeline };
 }
 
-function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
+function indexesOf(bucket: Bucket | undefined): TextAndGeoIndexes | undefined {
   return bucket && compiledRulesOfBucket(bucket).searchIndexes;
 }
 

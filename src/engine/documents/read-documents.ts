@@ -3,8 +3,8 @@ import { must } from "../../base/assert.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
-import { distinctEntries } from "../../mql/distinct-entries.ts";
-import type { DistinctEntry } from "../../mql/distinct-entries.ts";
+import { pathValuesWithDedupKeys } from "../../mql/distinct-entries.ts";
+import type { ValueWithDedupKey } from "../../mql/distinct-entries.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { LargeMap } from "../../mql/large-map.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -228,7 +228,7 @@ export function collectDistinctValues(
   { path, collation }: { readonly path: string; readonly collation: Collation | undefined },
 ): MaybePromise<BsonArray> {
   const values = new DistinctValueCollector(path, collation);
-  return reduce<DistinctEntry, BsonArray>(parts, {
+  return reduce<ValueWithDedupKey, BsonArray>(parts, {
     open: (view) => values.entriesOf(open(view)),
     add: (entry) => values.addEntry(entry),
     clear: () => values.clear(),
@@ -271,11 +271,11 @@ class DistinctValueCollector {
     return this.#values.values();
   }
 
-  entriesOf(documents: Steps<Buffer>): Steps<DistinctEntry> {
-    return distinctEntries(documents, this.#path, this.#collation);
+  entriesOf(documents: Steps<Buffer>): Steps<ValueWithDedupKey> {
+    return pathValuesWithDedupKeys(documents, this.#path, this.#collation);
   }
 
-  addEntry({ key, value }: DistinctEntry): void {
+  addEntry({ key, value }: ValueWithDedupKey): void {
     if (this.#values.get(key) !== undefined) return;
     this.#values.add(key, value);
     this.#bytes += key.length;

@@ -10,9 +10,9 @@ import { decodeFailedEvent } from "../../models/events/groups/retry.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { readEventTag } from "../../models/events/messages/read-event-tag.ts";
 import {
-  blockersPrefix,
+  blockingDeadLettersPrefix,
   blockerKeyToDeadLetterKey,
-  prefixEnd,
+  prefixUpperBound,
 } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
@@ -34,10 +34,10 @@ export function readBlockedKeysPage(
     throw invalidFieldError("after", after, "the next of a page");
   const items: BlockedKey[] = [];
   const tag = Buffer.from(keyTagIfDeadLettersBlock(group.limits) ?? "");
-  const prefix = blockersPrefix(group.topic.id, group.id);
+  const prefix = blockingDeadLettersPrefix(group.topic.id, group.id);
   const start = prefix + Buffer.from(after, "hex").toString("latin1");
   let bytes = 0;
-  for (const [blocker] of tip.range(start, prefixEnd(prefix))) {
+  for (const [blocker] of tip.range(start, prefixUpperBound(prefix))) {
     const row = blockerKeyToDeadLetterKey(blocker);
     const waiting = group.order?.countBehind(row);
     if (waiting === undefined) continue;

@@ -6,7 +6,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { firstFiredSequence } from "../../models/events/topics/fired.ts";
 import { readPartitionEndOffset } from "../../models/events/topics/partition-checkpoint.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
-import { blockKeyOffset } from "../../models/events/topics/rows.ts";
+import { firstOffsetFromBlockKey } from "../../models/events/topics/rows.ts";
 import { topicRefName, topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -152,7 +152,7 @@ export class TopicAdmin {
     let firstOffset = end;
     const { blocksPrefix, blocksEnd } = partition;
     for (const [key] of durable.range(blocksPrefix, blocksEnd, { limit: 1 })) {
-      firstOffset = blockKeyOffset(key);
+      firstOffset = firstOffsetFromBlockKey(key);
     }
     assert(firstOffset <= end, "Blocks must lie before the next offset");
     return {

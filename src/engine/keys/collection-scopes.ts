@@ -4,7 +4,7 @@
  */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { KeyContext } from "../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import {
   getElement,
   getElements,
@@ -43,13 +43,17 @@ import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
-type ModelFunction<Request, Result> = (tx: Transaction, keys: KeyContext, of: Request) => Result;
+type ModelFunction<Request, Result> = (
+  tx: Transaction,
+  keys: KeyOperationContext,
+  of: Request,
+) => Result;
 
 class CollectionOperationsBase {
   readonly #tx: Transaction;
-  readonly #keys: KeyContext;
+  readonly #keys: KeyOperationContext;
 
-  constructor(tx: Transaction, keys: KeyContext) {
+  constructor(tx: Transaction, keys: KeyOperationContext) {
     this.#tx = tx;
     this.#keys = keys;
   }

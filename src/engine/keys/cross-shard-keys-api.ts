@@ -8,12 +8,12 @@ export interface NamespacedKeyPrefix {
 }
 
 export interface CrossShardKeysApi {
-  /** Like scanKeySlice(), across all shards. */
+  /** Like scanKeyBatchByPrefix(), across all shards. */
   slice(
     place: NamespacedKeyPrefix,
     scan: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
   ): Promise<KeyScanProgress>;
-  /** Like findNearestKey(), across all shards. */
+  /** Like findKeyNearestToPrefix(), across all shards. */
   neighbour(
     place: NamespacedKeyPrefix,
     search: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },

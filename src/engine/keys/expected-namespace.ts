@@ -7,18 +7,18 @@ import {
   namespaceBeingRemovedError,
   noSuchNamespaceErrorWithHint,
 } from "../../models/namespaces/namespace-error.ts";
-import { namespaceState } from "../../models/namespaces/namespaces.ts";
-import type { NamespaceState } from "../../models/namespaces/namespaces.ts";
+import { lookUpNamespace } from "../../models/namespaces/namespaces.ts";
+import type { NamespaceLookupResult } from "../../models/namespaces/namespaces.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
 export interface ExpectedNamespaceResolution {
   readonly name: string;
-  readonly id: NamespaceState;
+  readonly id: NamespaceLookupResult;
 }
 
 export function readExpectedNamespace(view: ReadView, name: string): ExpectedNamespaceResolution {
-  return { name, id: namespaceState(view, name) };
+  return { name, id: lookUpNamespace(view, name) };
 }
 
 /** Returns the namespace, or throws the error that a real lookup would throw. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
-import { keyTypes } from "../../models/keys/header.ts";
+import { keyTypeCodes } from "../../models/keys/header.ts";
 import { popElements, pushElements } from "../../models/keys/lists/lists.ts";
 import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
 import { KeyWaiterRegistry } from "./key-waiters.ts";
@@ -10,7 +10,7 @@ async function start() {
   const db = await keysFixture();
   const waiters = new KeyWaiterRegistry(db.shard, db.clock);
   const { space } = db.context();
-  const awaited = { space: () => space, keys: ["a", "b"], type: keyTypes.list, timeoutMs: 100 };
+  const awaited = { space: () => space, keys: ["a", "b"], type: keyTypeCodes.list, timeoutMs: 100 };
   const values = [Buffer.from("x")];
   const push = () => db.run((tx, at) => pushElements(tx, at, { key: "b", end: "left", values }));
   return { db, waiters, awaited, push };

@@ -8,7 +8,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { headerExpiry, headerType } from "../../models/keys/header.ts";
+import { expiryFromHeader, keyTypeFromHeader } from "../../models/keys/header.ts";
 import type { KeyType } from "../../models/keys/header.ts";
 import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
@@ -284,8 +284,8 @@ export class KeyWaiterRegistry {
   #typeOf(row: Key): KeyType | undefined {
     const header = this.#shard.tip.get(row);
     if (header === undefined) return undefined;
-    const expiry = headerExpiry(header);
-    return expiry === 0 || expiry > this.#clock.now() ? headerType(header) : undefined;
+    const expiry = expiryFromHeader(header);
+    return expiry === 0 || expiry > this.#clock.now() ? keyTypeFromHeader(header) : undefined;
   }
 
   #enqueue(waiter: Waiter): void {

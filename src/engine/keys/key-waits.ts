@@ -4,7 +4,7 @@
  * that breaks during the wait cannot lose an element, but callers are not served in order.
  */
 import type { Key } from "../../base/key.ts";
-import { keyTypes } from "../../models/keys/header.ts";
+import { keyTypeCodes } from "../../models/keys/header.ts";
 import type { KeyType } from "../../models/keys/header.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { KeyWaitOptions } from "./collections-api.ts";
@@ -40,8 +40,8 @@ export interface BlockingCallContext {
   readonly waits?: KeyWaitProvider | undefined;
 }
 
-const list = { type: keyTypes.list, operation: "list.wait" };
-const sorted = { type: keyTypes.zset, operation: "sorted.wait" };
+const list = { type: keyTypeCodes.list, operation: "list.wait" };
+const sorted = { type: keyTypeCodes.zset, operation: "sorted.wait" };
 const awaitedBy: Readonly<Record<string, Pick<SingleKeyWaitRequest, "type" | "operation">>> = {
   "list.take": list,
   "list.wait": list,

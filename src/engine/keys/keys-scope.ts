@@ -5,26 +5,26 @@ import type { Key } from "../../base/key.ts";
 import { keyToBytes, KEY_U48_MAX } from "../../base/key.ts";
 import {
   deleteKey,
-  expireKey,
+  setKeyExpiry,
   expiryOfKey,
   listKeys,
-  persistKey,
+  removeKeyExpiry,
   typeOfKey,
 } from "../../models/keys/generic.ts";
 import {
-  deleteFields,
-  getField,
-  incrementField,
-  listFields,
-  setFields,
+  deleteHashFields,
+  getHashField,
+  incrementHashField,
+  listHashFields,
+  setHashFields,
 } from "../../models/keys/hashes.ts";
-import { keyTypes } from "../../models/keys/header.ts";
+import { keyTypeCodes } from "../../models/keys/header.ts";
 import type { KeyType, KeyTypeName } from "../../models/keys/header.ts";
-import type { KeyContext, NewExpiry } from "../../models/keys/keys.ts";
+import type { KeyOperationContext, ExpiryUpdate } from "../../models/keys/keys.ts";
 import { shortenLongName } from "../../models/keys/rows.ts";
 import { getString, incrementString, setStringWithOptions } from "../../models/keys/strings.ts";
 import { keyTypeInfo } from "../../models/keys/key-types.ts";
-import type { SetOptions } from "../../models/keys/strings.ts";
+import type { SetStringOptions } from "../../models/keys/strings.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -49,7 +49,7 @@ import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 const PAGE_KEYS = 256;
 
 /** Returns the key operations bound to a running transaction and a keyspace. */
-export function createTransactionKeysApi(tx: Transaction, keys: KeyContext): KeysScope {
+export function createTransactionKeysApi(tx: Transaction, keys: KeyOperationContext): KeysScope {
   return new TransactionKeyOperations(tx, keys);
 }
 
@@ -67,7 +67,7 @@ export function keyScanStartPosition({ after }: KeyScanOptions): Key {
 /** Reads the page of a scan that starts at `from`. */
 export function readKeyScanPage(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { from, options }: { readonly from: Key; readonly options: KeyScanOptions },
 ): ScanPage {
   const { type } = options;
@@ -79,7 +79,7 @@ export function readKeyScanPage(
   const { keys: found, next } = listKeys(view, keys, { from: start, limit: PAGE_KEYS });
   const isPastPrefix = next !== undefined && next.slice(0, first.length) > first;
   const wanted = found.filter((each) => {
-    const isType = type === undefined || keyTypes[type] === each.type;
+    const isType = type === undefined || keyTypeCodes[type] === each.type;
     return isType && (match === undefined || globMatches(match, each.key));
   });
   return { keys: wanted.map(({ key }) => keyToBytes(key)), next: isPastPrefix ? undefined : next };
@@ -93,9 +93,9 @@ const PREFIX_BYTES_MAX = 800;
 /** This is a class rather than closures because one instance is allocated per key operation. */
 class TransactionKeyOperations implements KeysScope {
   readonly #tx: Transaction;
-  readonly #keys: KeyContext;
+  readonly #keys: KeyOperationContext;
 
-  constructor(tx: Transaction, keys: KeyContext) {
+  constructor(tx: Transaction, keys: KeyOperationContext) {
     this.#tx = tx;
     this.#keys = keys;
   }
@@ -146,7 +146,7 @@ class TransactionKeyOperations implements KeysScope {
   expire(key: Bytes, ms: number): boolean {
     const expiresAt = expiryAfter("ms", ms, { unitMs: 1, now: this.#keys.now, min: 0 });
     const expiry = { key: toBinaryKey(key), expiresAt, condition: {} };
-    return writeKeyAtomically(this.#tx, key, () => expireKey(this.#tx, this.#keys, expiry));
+    return writeKeyAtomically(this.#tx, key, () => setKeyExpiry(this.#tx, this.#keys, expiry));
   }
 
   ttl(key: Bytes): number | undefined {
@@ -157,7 +157,7 @@ class TransactionKeyOperations implements KeysScope {
 
   persist(key: Bytes): boolean {
     return writeKeyAtomically(this.#tx, key, () =>
-      persistKey(this.#tx, this.#keys, toBinaryKey(key)),
+      removeKeyExpiry(this.#tx, this.#keys, toBinaryKey(key)),
     );
   }
 
@@ -189,16 +189,16 @@ class TransactionKeyOperations implements KeysScope {
 
 class TransactionHashOperations implements HashScope {
   readonly #tx: Transaction;
-  readonly #keys: KeyContext;
+  readonly #keys: KeyOperationContext;
 
-  constructor(tx: Transaction, keys: KeyContext) {
+  constructor(tx: Transaction, keys: KeyOperationContext) {
     this.#tx = tx;
     this.#keys = keys;
   }
 
   get(key: Bytes, field: Bytes): Buffer | undefined {
     const location = { key: toBinaryKey(key), name: toBinaryKey(field) };
-    return translateKeyErrors(key, () => copyBytes(getField(this.#tx, this.#keys, location)));
+    return translateKeyErrors(key, () => copyBytes(getHashField(this.#tx, this.#keys, location)));
   }
 
   set(key: Bytes, fields: Readonly<Record<string, Value>>): number {
@@ -207,18 +207,18 @@ class TransactionHashOperations implements HashScope {
     });
     if (pairs.length === 0) return 0;
     return writeKeyAtomically(this.#tx, key, () => {
-      return setFields(this.#tx, this.#keys, { key: toBinaryKey(key), fields: pairs });
+      return setHashFields(this.#tx, this.#keys, { key: toBinaryKey(key), fields: pairs });
     });
   }
 
   delete(key: Bytes, ...fields: Bytes[]): number {
     const removal = { key: toBinaryKey(key), names: fields.map(toBinaryKey) };
-    return writeKeyAtomically(this.#tx, key, () => deleteFields(this.#tx, this.#keys, removal));
+    return writeKeyAtomically(this.#tx, key, () => deleteHashFields(this.#tx, this.#keys, removal));
   }
 
   getAll(key: Bytes): HashEntry[] {
     const fields = translateKeyErrors(key, () =>
-      listFields(this.#tx, this.#keys, { key: toBinaryKey(key) }),
+      listHashFields(this.#tx, this.#keys, { key: toBinaryKey(key) }),
     );
     return fields.map(([name, value]) => {
       return { field: keyToBytes(name), value: Buffer.from(value) };
@@ -227,11 +227,13 @@ class TransactionHashOperations implements HashScope {
 
   increment(key: Bytes, field: Bytes, by: bigint | number = 1n): bigint {
     const increment = { key: toBinaryKey(key), name: toBinaryKey(field), by: BigInt(by) };
-    return writeKeyAtomically(this.#tx, key, () => incrementField(this.#tx, this.#keys, increment));
+    return writeKeyAtomically(this.#tx, key, () =>
+      incrementHashField(this.#tx, this.#keys, increment),
+    );
   }
 }
 
-function setRules(options: KeySetOptions, now: number): SetOptions {
+function setRules(options: KeySetOptions, now: number): SetStringOptions {
   const { ex, px, keepTtl, nx, xx, get } = options;
   if (Number(ex !== undefined) + Number(px !== undefined) + Number(keepTtl === true) > 1) {
     throw new CronosError("INVALID_ARGUMENT", "Set accepts at most one of ex, px and keepTtl");
@@ -239,7 +241,7 @@ function setRules(options: KeySetOptions, now: number): SetOptions {
   if (nx === true && xx === true) {
     throw new CronosError("INVALID_ARGUMENT", "Set accepts at most one of nx and xx");
   }
-  let expiry: NewExpiry = keepTtl === true ? "keep" : "none";
+  let expiry: ExpiryUpdate = keepTtl === true ? "keep" : "none";
   if (ex !== undefined) expiry = expiryAfter("ex", ex, { unitMs: 1000, now, min: 1 });
   if (px !== undefined) expiry = expiryAfter("px", px, { unitMs: 1, now, min: 1 });
   return {

@@ -12,7 +12,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { KeyHitCounters } from "../../models/keys/keys.ts";
-import { databaseOfId } from "../../models/namespaces/databases.ts";
+import { databaseNumberFromId } from "../../models/namespaces/databases.ts";
 import { ClientCacheTracker } from "./key-tracking.ts";
 import type { PubSub } from "./pubsub.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -97,7 +97,7 @@ export class KeyspaceEventPublisher {
     const letters = this.#letters;
     if (letters === "" || !letters.includes(keyspaceEventClasses[eventClass])) return;
     const name = Buffer.from(namespace.name).toString("latin1");
-    const database = databaseOfId(namespace.id);
+    const database = databaseNumberFromId(namespace.id);
     const space = namespace.id === 0 || database > 0 ? database : name;
     const about = { key, namespace: name };
     if (letters.includes("K")) {

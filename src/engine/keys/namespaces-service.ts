@@ -6,17 +6,20 @@
  */
 import { encodeKeyU32, readKeyU32 } from "../../base/key.ts";
 import { keyCountPrefix, keyCountPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
-import { DATABASE_IDS_START, pathOfId } from "../../models/namespaces/databases.ts";
+import {
+  NUMBERED_DATABASE_IDS_START,
+  namespacePathFromId,
+} from "../../models/namespaces/databases.ts";
 import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
 import {
   createNamespace,
-  findNamespace,
+  requireNamespaceId,
   listNamespaces,
   liveNamespacePaths,
   moveNamespace,
-  namespaceExistsIn,
-  namespacePaths,
-  namespacesBelow,
+  namespaceExistsInView,
+  namespacePathsById,
+  descendantNamespacePaths,
   purgeNamespace,
   removeNamespace,
 } from "../../models/namespaces/namespaces.ts";
@@ -73,7 +76,7 @@ export class NamespacesService {
    * tree, and throws if the operation is not allowed.
    */
   apiFor(check: (namesBelow: ListDescendantNamespaces) => void): NamespacesApi {
-    const checkIn = (tx: Transaction): void => check((path) => namespacesBelow(tx, path));
+    const checkIn = (tx: Transaction): void => check((path) => descendantNamespacePaths(tx, path));
     const execute = <T>(operation: (tx: Transaction) => T): Promise<T> => {
       return this.#shard.execute((tx) => {
         checkIn(tx);
@@ -82,7 +85,7 @@ export class NamespacesService {
     };
     return {
       create: (path) => execute((tx) => this.create(tx, path)),
-      exists: (path) => execute((tx) => namespaceExistsIn(tx, path)),
+      exists: (path) => execute((tx) => namespaceExistsInView(tx, path)),
       list: (path) => execute((tx) => listNamespaces(tx, path)),
       move: (from, to) => execute((tx) => this.move(tx, from, to)),
       remove: (path) => execute((tx) => this.remove(tx, path)),
@@ -100,18 +103,18 @@ export class NamespacesService {
    */
   find(view: ReadView, path: string): SessionNamespace {
     if (path === globalNamespace.name) return globalNamespace;
-    if (view !== this.#shard.tip) return { id: findNamespace(view, path), name: path };
+    if (view !== this.#shard.tip) return { id: requireNamespaceId(view, path), name: path };
     const known = this.#known.get(path);
     if (known !== undefined) return known;
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    const found = { id: findNamespace(view, path), name: path };
+    const found = { id: requireNamespaceId(view, path), name: path };
     this.#known.set(path, found);
     return found;
   }
 
   /** Returns the path of the namespace with this id, or undefined if it was removed. */
   pathOf(id: number): string | undefined {
-    return pathOfId(id, (base) => this.#pathOfBase(base));
+    return namespacePathFromId(id, (base) => this.#pathOfBase(base));
   }
 
   /**
@@ -120,12 +123,14 @@ export class NamespacesService {
   *names(): Iterable<string> {
     const { tip } = this.#shard;
     yield* liveNamespacePaths(tip);
-    const paths = (this.#paths = namespacePaths(tip));
+    const paths = (this.#paths = namespacePathsById(tip));
     for (const [row] of tip.range(
-      keyCountPrefix + encodeKeyU32(DATABASE_IDS_START),
+      keyCountPrefix + encodeKeyU32(NUMBERED_DATABASE_IDS_START),
       keyCountPrefixEnd,
     )) {
-      const path = pathOfId(readKeyU32(row, keyCountPrefix.length), (id) => paths.get(id));
+      const path = namespacePathFromId(readKeyU32(row, keyCountPrefix.length), (id) =>
+        paths.get(id),
+      );
       if (path !== undefined) yield path;
     }
   }
@@ -134,13 +139,13 @@ export class NamespacesService {
     if (id === globalNamespace.id) return globalNamespace.name;
     const path = this.#assumed?.get(id) ?? this.#paths?.get(id);
     if (path !== undefined) return path;
-    this.#paths = namespacePaths(this.#shard.tip);
+    this.#paths = namespacePathsById(this.#shard.tip);
     return this.#paths.get(id);
   }
 
   /** Throws NOT_FOUND if the namespace is no longer at its path. */
   check(view: ReadView, { id, name }: SessionNamespace): void {
-    if (findNamespace(view, name) !== id) throw noSuchNamespaceError(name);
+    if (requireNamespaceId(view, name) !== id) throw noSuchNamespaceError(name);
   }
 
   /** Returns the namespace under its current name, or undefined if it was removed. */

@@ -1,6 +1,6 @@
 /** Makes the library's key operations fail atomically, with an error that names the key. */
 import { CronosError } from "../../base/errors.ts";
-import { KeyError, WrongTypeError } from "../../models/keys/key-error.ts";
+import { KeyCommandError, WrongTypeError } from "../../models/keys/key-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Bytes } from "./zmap-api.ts";
 
@@ -20,7 +20,7 @@ export function translateKeyErrors<T>(key: Bytes, operation: () => T): T {
   try {
     return operation();
   } catch (error) {
-    if (!(error instanceof KeyError)) throw error;
+    if (!(error instanceof KeyCommandError)) throw error;
     const [, word = "ERR", rest = error.message] = /^([A-Z]+) ([^]*)$/.exec(error.message) ?? [];
     const name = Buffer.from(key).toString("utf8").slice(0, KEY_SHOWN_MAX);
     let message = `${rest.charAt(0).toUpperCase()}${rest.slice(1)}: key ${name}`;

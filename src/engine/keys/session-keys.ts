@@ -1,13 +1,13 @@
 /**
- * The KeyContext of a session: one object that is reused for all its operations.
+ * The KeyOperationContext of a session: one object that is reused for all its operations.
  */
-import type { KeyContext } from "../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
-import { databaseId, databasePath } from "../../models/namespaces/databases.ts";
+import { numberedDatabaseId, numberedDatabasePath } from "../../models/namespaces/databases.ts";
 import type { SharedKeyspaceServices } from "./shared-key-state.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
-export class SessionKeyContext implements KeyContext {
+export class SessionKeyContext implements KeyOperationContext {
   /** The state shared by all sessions, which is notified of key changes. */
   readonly watcher: SharedKeyspaceServices;
   #namespace: SessionNamespace;
@@ -30,10 +30,13 @@ export class SessionKeyContext implements KeyContext {
   }
 
   /** Returns a context for another numbered database of the same namespace, with the same time. */
-  inDatabase(database: number): KeyContext {
-    const id = databaseId(this.#namespace.id, database);
+  inDatabase(database: number): KeyOperationContext {
+    const id = numberedDatabaseId(this.#namespace.id, database);
     if (id === this.#namespace.id) return this;
-    const space = this.watcher.spaceOf({ id, name: databasePath(this.#namespace.name, database) });
+    const space = this.watcher.spaceOf({
+      id,
+      name: numberedDatabasePath(this.#namespace.name, database),
+    });
     return { space, now: this.#now, watcher: this.watcher };
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
-import { expireKey } from "../../models/keys/generic.ts";
+import { setKeyExpiry } from "../../models/keys/generic.ts";
 import { countKeys } from "../../models/keys/keys.ts";
 import { setString } from "../../models/keys/strings.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -33,7 +33,7 @@ test("KeysService: keys expire in every namespace, including keys from before a 
   keys.move({ id: 5, name: "a.b" }, clock.now());
   shard.run((tx) => {
     setString(tx, keys, { key: "k", value });
-    expireKey(tx, keys, { key: "k", expiresAt: keys.now + 50, condition: {} });
+    setKeyExpiry(tx, keys, { key: "k", expiresAt: keys.now + 50, condition: {} });
   });
   const { space } = keys;
   service.close();
@@ -66,7 +66,7 @@ test("SharedKeyspaceServices: expired keys are not removed during a client pause
   keys.move(globalNamespace, clock.now());
   shard.run((tx) => {
     setString(tx, keys, { key: "k", value });
-    expireKey(tx, keys, { key: "k", expiresAt: keys.now + 50, condition: {} });
+    setKeyExpiry(tx, keys, { key: "k", expiresAt: keys.now + 50, condition: {} });
   });
   let resume = (): void => {};
   events.pause = { over: new Promise((resolve) => void (resume = resolve)) };

@@ -6,7 +6,12 @@ import type { Key } from "../../base/key.ts";
 import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../models/keys/expiry-runner.ts";
 import { keyTypeOfNotification } from "../../models/keys/key-types.ts";
-import type { KeyChange, KeyContext, KeyHitCounters, KeyWatcher } from "../../models/keys/keys.ts";
+import type {
+  KeyChange,
+  KeyOperationContext,
+  KeyHitCounters,
+  KeyWatcher,
+} from "../../models/keys/keys.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -133,7 +138,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
     return namespace;
   }
 
-  #contextOf(namespaceId: number, now: number): KeyContext {
+  #contextOf(namespaceId: number, now: number): KeyOperationContext {
     const space = this.#spaces.get(namespaceId)?.space ?? new Keyspace(namespaceId);
     return { space, now, watcher: this };
   }

@@ -3,7 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
-import { createMutation } from "../../models/zmap/mutations.ts";
+import { createAtomicMutation } from "../../models/zmap/mutations.ts";
 import {
   decodeD128,
   decodeF64,
@@ -11,21 +11,21 @@ import {
   encodeD128,
   encodeF64,
   encodeI64,
-  incrementD128,
-  incrementF64,
-  incrementI64,
+  createD128Incrementer,
+  createF64Incrementer,
+  createI64Incrementer,
 } from "../../models/zmap/numbers.ts";
-import type { Increment } from "../../models/zmap/numbers.ts";
+import type { ValueIncrementer } from "../../models/zmap/numbers.ts";
 import type { ZMapKeyspace } from "../../models/zmap/rows.ts";
-import { selectKey } from "../../models/zmap/scan.ts";
+import { resolveKeySelector } from "../../models/zmap/scan.ts";
 import {
-  zmodifyWithoutRead,
-  zdel,
-  zdelRange,
-  zget,
-  zgetRange,
-  zset,
-  zreadModifyWrite,
+  modifyZMapValueWithoutRead,
+  deleteZMapKey,
+  deleteZMapRange,
+  getZMapValue,
+  getZMapRange,
+  setZMapValue,
+  readModifyWriteZMapValue,
 } from "../../models/zmap/zmap.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api.ts";
@@ -36,25 +36,26 @@ import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api
  */
 export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): ZMapScope {
   return {
-    get: (key) => copyBytes(zget(tx, space, toBinaryKey(key))),
-    set: (key, value) => zset(tx, space, { key: toBinaryKey(key), value: valueToBytes(value) }),
-    delete: (key) => zdel(tx, space, toBinaryKey(key)),
+    get: (key) => copyBytes(getZMapValue(tx, space, toBinaryKey(key))),
+    set: (key, value) =>
+      setZMapValue(tx, space, { key: toBinaryKey(key), value: valueToBytes(value) }),
+    delete: (key) => deleteZMapKey(tx, space, toBinaryKey(key)),
     deleteRange: ({ begin, end }) => {
       const range = { begin: optionalKey(begin), end: optionalKey(end) };
-      tx.savepoint(() => zdelRange(tx, space, range));
+      tx.savepoint(() => deleteZMapRange(tx, space, range));
     },
     range: (range) => {
-      const entries = zgetRange(tx, space, rangeOf(range));
+      const entries = getZMapRange(tx, space, rangeOf(range));
       return entries.map(({ key, value }) => ({ key: keyToBytes(key), value: Buffer.from(value) }));
     },
     key: (key, selector) => {
-      const found = selectKey(tx, space, { key: toBinaryKey(key), selector });
+      const found = resolveKeySelector(tx, space, { key: toBinaryKey(key), selector });
       return found === undefined ? undefined : keyToBytes(found);
     },
     mutate: (key, kind, param) => {
-      zmodifyWithoutRead(tx, space, {
+      modifyZMapValueWithoutRead(tx, space, {
         key: toBinaryKey(key),
-        change: createMutation(kind, bytesOf(param)),
+        change: createAtomicMutation(kind, bytesOf(param)),
       });
     },
     i64: numbers(tx, space, i64),
@@ -67,23 +68,23 @@ export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): 
 interface NumberFormat<T, Taken> {
   readonly decode: (value: Uint8Array) => T;
   readonly encode: (value: T | Taken) => Uint8Array;
-  readonly increment: (delta: T | Taken) => Increment;
+  readonly increment: (delta: T | Taken) => ValueIncrementer;
 }
 
 const i64: NumberFormat<bigint, number> = {
   decode: decodeI64,
   encode: (value) => encodeI64(BigInt(value)),
-  increment: (delta) => incrementI64(BigInt(delta)),
+  increment: (delta) => createI64Incrementer(BigInt(delta)),
 };
 const f64: NumberFormat<number, number> = {
   decode: decodeF64,
   encode: encodeF64,
-  increment: incrementF64,
+  increment: createF64Incrementer,
 };
 const d128: NumberFormat<string, number | bigint> = {
   decode: decodeD128,
   encode: (value) => encodeD128(stringifyIfNumber(value)),
-  increment: (delta) => incrementD128(stringifyIfNumber(delta)),
+  increment: (delta) => createD128Incrementer(stringifyIfNumber(delta)),
 };
 
 function numbers<T, Taken>(
@@ -93,18 +94,22 @@ function numbers<T, Taken>(
 ): ZMapNumbers<T, Taken> {
   return {
     get: (key) => {
-      const value = zget(tx, space, toBinaryKey(key));
+      const value = getZMapValue(tx, space, toBinaryKey(key));
       return value === undefined ? undefined : format.decode(value);
     },
-    set: (key, value) => zset(tx, space, { key: toBinaryKey(key), value: format.encode(value) }),
+    set: (key, value) =>
+      setZMapValue(tx, space, { key: toBinaryKey(key), value: format.encode(value) }),
     increment: (key, delta) => {
-      zreadModifyWrite(tx, space, { key: toBinaryKey(key), change: format.increment(delta) });
+      readModifyWriteZMapValue(tx, space, {
+        key: toBinaryKey(key),
+        change: format.increment(delta),
+      });
     },
   };
 }
 
 /** Converts a range for the model. The end selector is set so that `end` is exclusive. */
-function rangeOf({ begin, end, limit, reverse }: ZMapRange): Parameters<typeof zgetRange>[2] {
+function rangeOf({ begin, end, limit, reverse }: ZMapRange): Parameters<typeof getZMapRange>[2] {
   if (limit !== undefined && !(Number.isSafeInteger(limit) && limit > 0)) {
     throw new CronosError("INVALID_ARGUMENT", `Limit must be an integer above 0: got ${limit}`);
   }

@@ -3,8 +3,8 @@
  * namespace by name.
  */
 import type { Key } from "../../base/key.ts";
-import { findHeader } from "../../models/keys/keys.ts";
-import type { KeyContext } from "../../models/keys/keys.ts";
+import { findLiveKeyHeader } from "../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { onNextTick } from "../../ports/machine-time.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -50,8 +50,8 @@ export function createLocalKeyWaitProvider(
   parts: Omit<NamespaceKeysOptions, "shard">,
 ): KeyWaitProvider {
   const until: KeyWaitProvider["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
-    const context = (): KeyContext => resolveKeyContext(shard.tip, parts, namespace);
-    if (findHeader(shard.tip, context(), key) !== undefined) return;
+    const context = (): KeyOperationContext => resolveKeyContext(shard.tip, parts, namespace);
+    if (findLiveKeyHeader(shard.tip, context(), key) !== undefined) return;
     const awaited = { space: () => context().space, keys: [key], type, timeoutMs };
     await abortableWait(parts.keys.waiters.wait({ ...awaited, attempt: () => true }), signal);
   };
@@ -72,16 +72,21 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
   }
 }
 
-function execute<T>(target: Target, run: (tx: Transaction, keys: KeyContext) => T): Promise<T> {
+function execute<T>(
+  target: Target,
+  run: (tx: Transaction, keys: KeyOperationContext) => T,
+): Promise<T> {
   return target.shard.execute((tx) => run(tx, resolveKeyContext(tx, target, target.namespace)));
 }
 
-/** Returns the KeyContext of a namespace. Throws NOT_FOUND if the namespace does not exist. */
+/**
+ * Returns the KeyOperationContext of a namespace. Throws NOT_FOUND if the namespace does not exist.
+ */
 export function resolveKeyContext(
   view: ReadView,
   { clock, keys, namespaces }: Omit<NamespaceKeysOptions, "shard">,
   namespace: string,
-): KeyContext {
+): KeyOperationContext {
   const space = keys.spaceOf(namespaces.find(view, namespace));
   return { space, now: clock.now(), watcher: keys };
 }

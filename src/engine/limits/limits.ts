@@ -7,7 +7,7 @@
  * and reset on restart.
  */
 import { CronosError } from "../../base/errors.ts";
-import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
+import { namespaceExistsInView } from "../../models/namespaces/namespaces.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { VerifiedApiKey } from "../series/access/series-keys.ts";
 import type { Account, UserStore } from "../auth/users.ts";
@@ -283,7 +283,7 @@ export class LimitEnforcer {
   #exists({ kind, name }: LimitSubjectName): boolean {
     const { users, shard, series } = this.#parts;
     if (kind === "users") return users.find(toBinaryString(name)) !== undefined;
-    if (kind === "namespaces") return namespaceExistsIn(shard.tip, name);
+    if (kind === "namespaces") return namespaceExistsInView(shard.tip, name);
     if (kind === "databases") return series.catalog.database(name) !== undefined;
     const [databaseName = "", ...keyName] = name.split("/");
     const database = series.catalog.database(databaseName);

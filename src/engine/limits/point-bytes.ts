@@ -5,12 +5,12 @@
 import type { Key } from "../../base/key.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import {
-  chunkPrefix,
+  pointChunkRowPrefix,
   prefixKeyRange,
   windowStatsPrefix,
 } from "../../models/series/catalog/rows.ts";
-import { policyOfChunk } from "../../models/series/points/chunk.ts";
-import { readWindows } from "../../models/series/points/window-stats.ts";
+import { readChunkPolicyId } from "../../models/series/points/chunk.ts";
+import { readWindowsWithStats } from "../../models/series/points/window-stats.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 
@@ -75,10 +75,12 @@ export class PointStorageMeter {
       bytes.set(policyId, (bytes.get(policyId) ?? 0) + more);
     };
     yield* this.#read(windowStatsPrefix, (key) => {
-      const [window] = readWindows(shard.tip, { start: key, end: `${key}\0` });
+      const [window] = readWindowsWithStats(shard.tip, { start: key, end: `${key}\0` });
       if (window !== undefined) add(window.policyId, window.stats.bytes);
     });
-    yield* this.#read(chunkPrefix, (_key, value) => add(policyOfChunk(value), value.length));
+    yield* this.#read(pointChunkRowPrefix, (_key, value) =>
+      add(readChunkPolicyId(value), value.length),
+    );
     this.#endedAt = clock.monotonic();
     this.#bytes = bytes;
     this.#written = written;

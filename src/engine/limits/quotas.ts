@@ -12,8 +12,8 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { EventsModel, PublishQuotaUsage } from "../../models/events/events-model.ts";
-import { pathOfId } from "../../models/namespaces/databases.ts";
-import { namespacePaths } from "../../models/namespaces/namespaces.ts";
+import { namespacePathFromId } from "../../models/namespaces/databases.ts";
+import { namespacePathsById } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -210,7 +210,7 @@ export class QuotaEnforcer {
     // If the running operation has created or moved a namespace, resolve the path in its view
     // instead of the cache.
     const tree = this.#parts.namespaces.isChangedIn(view) ? view : undefined;
-    const path = tree && pathOfId(namespaceId, (id) => namespacePaths(tree).get(id));
+    const path = tree && namespacePathFromId(namespaceId, (id) => namespacePathsById(tree).get(id));
     const known = (): readonly NamespaceUse[] => this.#owners?.ofNamespace(namespaceId) ?? [];
     const uses = path === undefined ? known() : this.#usesAt(path);
     for (const { topics } of uses) topics.add(pending, bytes);

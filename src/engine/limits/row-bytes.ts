@@ -20,7 +20,7 @@ import {
   vectorRowPrefix,
 } from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
-import { namespaceIdRanges } from "../../models/namespaces/databases.ts";
+import { namespaceAndDatabaseIdRanges } from "../../models/namespaces/databases.ts";
 import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -108,7 +108,9 @@ export class RowStorageMeter {
 
 function meteredRangesOf(view: ReadView, path: string): MeteredRange[] {
   const parts: MeteredRange[] = [];
-  for (const [first, last] of subtreeNamespaceIds(view, path).flatMap(namespaceIdRanges)) {
+  for (const [first, last] of subtreeNamespaceIds(view, path).flatMap(
+    namespaceAndDatabaseIdRanges,
+  )) {
     const ends = dataRanges(last).map(({ end }) => end);
     parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
     for (const [key, value] of view.range(

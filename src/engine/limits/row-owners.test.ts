@@ -8,7 +8,11 @@ import {
   indexEntryPrefix,
 } from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
-import { childKey, encodeNamespace, ROOT_PARENT_ID } from "../../models/namespaces/rows.ts";
+import {
+  childNamespaceKey,
+  encodeNamespace,
+  ROOT_PARENT_ID,
+} from "../../models/namespaces/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { kindOfRow, QuotaOwnerCache } from "./row-owners.ts";
 
@@ -34,9 +38,9 @@ test("QuotaOwnerCache finds the namespace of each kind of row, also of one that 
     new ZMapKeyspace(6).row("k"),
   ];
   assert.deepEqual(others.map(ownerOf), [undefined, undefined, "", ""]);
-  owners.noteNamespace(childKey(5, "new"), encodeNamespace({ id: 6, isRemoved: false }));
+  owners.noteNamespace(childNamespaceKey(5, "new"), encodeNamespace({ id: 6, isRemoved: false }));
   owners.noteNamespace(
-    childKey(ROOT_PARENT_ID, "top"),
+    childNamespaceKey(ROOT_PARENT_ID, "top"),
     encodeNamespace({ id: 7, isRemoved: false }),
   );
   assert.deepEqual(

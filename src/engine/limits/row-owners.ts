@@ -13,11 +13,14 @@ import {
   parseBucketDefinitionKey,
   vectorRowPrefix,
 } from "../../models/documents/rows.ts";
-import { rowKinds } from "../../models/keys/rows.ts";
-import { databasePath, idsIncludingDatabases } from "../../models/namespaces/databases.ts";
+import { rowPrefixByKind } from "../../models/keys/rows.ts";
 import {
-  childName,
-  childRowRange,
+  numberedDatabasePath,
+  namespaceAndDatabaseIds,
+} from "../../models/namespaces/databases.ts";
+import {
+  namespaceNameFromKey,
+  childNamespacesRange,
   decodeNamespace,
   ROOT_PARENT_ID,
 } from "../../models/namespaces/rows.ts";
@@ -35,14 +38,14 @@ const ID_BYTES = 4;
 const withoutId = (head: Key): Key => head.slice(0, -ID_BYTES);
 const zmapPrefix = withoutId(new ZMapKeyspace(0).start);
 const kinds: ReadonlyMap<Key, QuotaRowKind> = new Map([
-  [rowKinds.header, "data"],
-  [rowKinds.field, "data"],
-  [rowKinds.element, "data"],
+  [rowPrefixByKind.header, "data"],
+  [rowPrefixByKind.field, "data"],
+  [rowPrefixByKind.element, "data"],
   [withoutId(documentRowPrefix(0)), "document"],
   [withoutId(indexEntryPrefix(0)), "entry"],
   [withoutId(vectorRowPrefix(0)), "entry"],
   [bucketDefinitionRange().start, "bucket"],
-  [withoutId(childRowRange(0).start), "namespace"],
+  [withoutId(childNamespacesRange(0).start), "namespace"],
 ] as const);
 /** The cache of bucket and index ids is rebuilt once it has doubled and grown by this many more. */
 const SPARE_IDS = 1_000;
@@ -97,9 +100,10 @@ export class QuotaOwnerCache<Owner> {
   noteNamespace(key: Key, value: Uint8Array): readonly Owner[] {
     const parentId = readKeyU32(key, 2);
     const parent = parentId === ROOT_PARENT_ID ? undefined : this.#namespace(parentId).path;
-    const path = parent === undefined ? childName(key) : `${parent}.${childName(key)}`;
-    for (const [database, id] of idsIncludingDatabases(decodeNamespace(value).id).entries()) {
-      const own = databasePath(path, database);
+    const path =
+      parent === undefined ? namespaceNameFromKey(key) : `${parent}.${namespaceNameFromKey(key)}`;
+    for (const [database, id] of namespaceAndDatabaseIds(decodeNamespace(value).id).entries()) {
+      const own = numberedDatabasePath(path, database);
       this.#namespaces.set(id, { path: own, owners: this.#ownersAt(own) });
     }
     return this.#ownersAt(path);

@@ -10,7 +10,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { DEPTH_MAX } from "../../models/namespaces/namespace-path.ts";
+import { NAMESPACE_DEPTH_MAX } from "../../models/namespaces/namespace-path.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -69,7 +69,11 @@ export class LimitSubjectStore {
   forNamespace(namespace: string): LimitSubject[] {
     const limited = this.of("namespaces");
     const found: LimitSubject[] = [];
-    for (let depth = 0, end = 0; limited.size > 0 && depth < DEPTH_MAX && end >= 0; depth++) {
+    for (
+      let depth = 0, end = 0;
+      limited.size > 0 && depth < NAMESPACE_DEPTH_MAX && end >= 0;
+      depth++
+    ) {
       end = namespace.indexOf(".", end + 1);
       const subject = limited.get(end < 0 ? namespace : namespace.slice(0, end));
       if (subject !== undefined) found.push(subject);

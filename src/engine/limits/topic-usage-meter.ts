@@ -4,7 +4,7 @@
  * and a recount is only needed before rejecting a write.
  */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { idsIncludingDatabases } from "../../models/namespaces/databases.ts";
+import { namespaceAndDatabaseIds } from "../../models/namespaces/databases.ts";
 import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -59,7 +59,9 @@ export class TopicUsageMeter {
     let work = 0;
     for (const id of subtreeNamespaceIds(tree, this.#path)) {
       work += NAMESPACE_PARTITIONS;
-      const topics = idsIncludingDatabases(id).flatMap((each) => [...model.catalog.topicsIn(each)]);
+      const topics = namespaceAndDatabaseIds(id).flatMap((each) => [
+        ...model.catalog.topicsIn(each),
+      ]);
       for (const { partitions } of topics) {
         work += partitions.length;
         for (const partition of partitions) {

@@ -7,7 +7,7 @@ import { encodeKeyU32 } from "../../base/key.ts";
 import {
   bulkTaskProgressPrefix,
   encodeJsonRowValue,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
 } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -24,7 +24,7 @@ export function storeTaskProgress(tx: Transaction, task: BulkTaskRow): void {
   const prefix = bulkTaskProgressPrefix + encodeKeyU32(topicId);
   const value = encodeJsonRowValue({ scanned, matched, sample, createdAt } satisfies Progress);
   if (tx.get(prefix + encodeKeyU32(id)) === undefined) {
-    const rows = [...tx.range(prefix, prefixEnd(prefix))];
+    const rows = [...tx.range(prefix, prefixUpperBound(prefix))];
     for (const [key] of rows.slice(0, -ROWS_MAX)) tx.delete(key);
   }
   tx.put(prefix + encodeKeyU32(id), value);

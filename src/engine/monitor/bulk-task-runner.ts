@@ -4,7 +4,7 @@ import { encodeKeyU32 } from "../../base/key.ts";
 import {
   bulkTaskPrefix,
   encodeJsonRowValue,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
 } from "../../models/events/topics/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -59,7 +59,7 @@ export class BulkTaskRunner {
 
   rebuild(view: ReadView): void {
     const stored = Array.from(
-      view.range(bulkTaskPrefix, prefixEnd(bulkTaskPrefix)),
+      view.range(bulkTaskPrefix, prefixUpperBound(bulkTaskPrefix)),
       ([, value]) => {
         return decodeJsonRowValue<BulkTaskRow>(value);
       },

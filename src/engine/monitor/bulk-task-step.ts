@@ -13,9 +13,9 @@ import type { EventScanMatch } from "../../models/events/monitor/event-scan.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { deleteKey } from "../../models/keys/generic.ts";
-import { scanKeySlice } from "../../models/keys/key-levels.ts";
+import { scanKeyBatchByPrefix } from "../../models/keys/key-levels.ts";
 import type { ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
-import type { KeyContext } from "../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { MonitorDependencies } from "./budget.ts";
@@ -42,7 +42,7 @@ const SAMPLE_KEY_BYTES = 500;
 
 export interface BulkTaskStepDependencies extends MonitorDependencies {
   /** Returns a namespace's key context, or undefined if the namespace was removed. */
-  readonly keysOf: (namespaceId: number) => KeyContext | undefined;
+  readonly keysOf: (namespaceId: number) => KeyOperationContext | undefined;
   readonly namespaceName: (namespaceId: number) => string | undefined;
 }
 
@@ -168,7 +168,7 @@ function keysStep(
   const found: Key[] = [];
   const take = createKeyCollector(batch, found);
   const scan = { ...keys, prefix: toBinaryString(task.filter.prefix ?? "") };
-  const { scanned, next } = scanKeySlice(shard.tip, scan, { from: task.keys ?? "", take });
+  const { scanned, next } = scanKeyBatchByPrefix(shard.tip, scan, { from: task.keys ?? "", take });
   const change = (tx: Transaction): void => {
     tx.useReserve();
     for (const key of found) deleteKey(tx, keys, key);

@@ -10,12 +10,12 @@ import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import {
   prefixThroughSeparator,
-  findNearestKey,
+  findKeyNearestToPrefix,
   scanCursorForPrefix,
-  scanKeySlice,
+  scanKeyBatchByPrefix,
 } from "../../models/keys/key-levels.ts";
 import type {
-  KeyPrefixScan,
+  KeyPrefixScanOptions,
   KeyScanProgress,
   ListedKey,
   KeyScanDecision,
@@ -58,7 +58,7 @@ export async function listKeys(
   for (const name of ["prefix", "separator"] as const)
     checkWellFormedUnicode(`Key ${name}`, query[name]);
   const prefix = toBinaryString(query.prefix ?? "");
-  const scan: KeyPrefixScan = {
+  const scan: KeyPrefixScanOptions = {
     space: new Keyspace(viewer.namespaceId),
     now: parts.clock.now(),
     prefix,
@@ -75,7 +75,8 @@ export async function listKeys(
       : decodePageToken(query.after, isPosition);
   for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };
-    const slice = all?.slice(location, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
+    const slice =
+      all?.slice(location, taking) ?? scanKeyBatchByPrefix(parts.shard.tip, scan, taking);
     const { next }: KeyScanProgress = await slice;
     from = next === undefined ? undefined : readableFrom(next, starts);
     if (from !== undefined && (page.isFull || !(await budget.mayContinue()))) {
@@ -89,7 +90,7 @@ export async function listKeys(
       key.length < SHORTENED_NAME_BYTES && isText(key) && isWanted(key);
     const searchOptions = { reverse, isWanted: isShown };
     return all === undefined
-      ? findNearestKey(parts.shard.tip, scan, searchOptions)
+      ? findKeyNearestToPrefix(parts.shard.tip, scan, searchOptions)
       : all.neighbour(location, searchOptions);
   };
   const [before, behind] = await Promise.all([neighbour(true), neighbour(false)]);

@@ -8,7 +8,11 @@ import {
   estimateEventResponseBytes,
   PageByteBudget,
 } from "../../models/events/topics/page-size.ts";
-import { scheduleKey, scheduleKeyName, scheduleKeyTopic } from "../../models/events/topics/rows.ts";
+import {
+  scheduleKey,
+  nameFromScheduleKey,
+  topicIdFromScheduleKey,
+} from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { resolvePageLimit } from "../common/page.ts";
@@ -194,9 +198,9 @@ async function firstNames(parts: MonitorDependencies, { topics, query }: Search,
   let looked = 0;
   for (const key of parts.model.schedules.keys) {
     if (++looked % SLICE_NAMES === 0) await budget.mayContinue();
-    const { topic, hasText } = byId.get(scheduleKeyTopic(key)) ?? {};
+    const { topic, hasText } = byId.get(topicIdFromScheduleKey(key)) ?? {};
     if (topic === undefined) continue;
-    const name = scheduleKeyName(key);
+    const name = nameFromScheduleKey(key);
     if ((query.name ?? name) !== name || !(hasText === true || has(name))) continue;
     total++;
     if (after !== undefined && compare(topic.name, name, after) <= 0) continue;

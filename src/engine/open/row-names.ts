@@ -7,20 +7,20 @@ import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import {
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
-  readTopicKey,
-  scopedTopicPrefix,
-  topicPrefix,
+  decodeTopicRowKey,
+  namespacedTopicPrefix,
+  globalTopicRowPrefix,
 } from "../../models/events/topics/rows.ts";
 import { topicRefName } from "../../models/events/messages/topic-ref.ts";
-import { collectionId } from "../../models/keys/header.ts";
+import { collectionIdFromHeader } from "../../models/keys/header.ts";
 import { keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
 import { elementRowPrefix, Keyspace } from "../../models/keys/rows.ts";
-import { pathOfId } from "../../models/namespaces/databases.ts";
+import { namespacePathFromId } from "../../models/namespaces/databases.ts";
 import {
-  childName,
-  childRowRange,
+  namespaceNameFromKey,
+  childNamespacesRange,
   decodeNamespace,
   globalNamespaceId,
   globalNamespaceName,
@@ -39,7 +39,7 @@ export function describeRowInView(view: ReadView, row: Key): string {
   if (header !== undefined) return `a row of ${describeRowInView(view, header)}`;
   return describeRow(
     row,
-    (id) => tryOrUndefined(() => pathOfId(id, (base) => findNamespaceName(view, base))),
+    (id) => tryOrUndefined(() => namespacePathFromId(id, (base) => findNamespaceName(view, base))),
     (id) => tryOrUndefined(() => findTopicName(view, id)),
   );
 }
@@ -49,7 +49,7 @@ function findOwner(view: ReadView, row: Key): Key | undefined {
   const { headers, headersEnd, elements } = new Keyspace(readKeyU32(row, elementRowPrefix.length));
   for (const [key, header] of view.range(headers, headersEnd, { limit: ROWS_MAX })) {
     const hasId = keyTypeInfoOfHeader(header).rowsBy === "id";
-    if (hasId && row.startsWith(elements + collectionId(header))) return key;
+    if (hasId && row.startsWith(elements + collectionIdFromHeader(header))) return key;
   }
   return undefined;
 }
@@ -57,10 +57,10 @@ function findOwner(view: ReadView, row: Key): Key | undefined {
 function findNamespaceName(view: ReadView, id: number): string | undefined {
   let looked = 0;
   const search = (parentId: number, path: string): string | undefined => {
-    const { start, end } = childRowRange(parentId);
+    const { start, end } = childNamespacesRange(parentId);
     for (const [key, value] of view.range(start, end)) {
       if (looked++ > ROWS_MAX) return undefined;
-      const name = path + childName(key);
+      const name = path + namespaceNameFromKey(key);
       const child = decodeNamespace(value);
       const found = child.id === id ? name : search(child.id, `${name}.`);
       if (found !== undefined) return found;
@@ -74,11 +74,11 @@ function findNamespaceName(view: ReadView, id: number): string | undefined {
 
 function findTopicName(view: ReadView, id: number): string | undefined {
   let looked = 0;
-  for (const prefix of [topicPrefix, scopedTopicPrefix]) {
-    for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
+  for (const prefix of [globalTopicRowPrefix, namespacedTopicPrefix]) {
+    for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
       if (looked++ > ROWS_MAX) return undefined;
       if (decodeJsonRowValue<{ readonly id: number }>(value).id === id)
-        return topicRefName(readTopicKey(key));
+        return topicRefName(decodeTopicRowKey(key));
     }
   }
   return undefined;

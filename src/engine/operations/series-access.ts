@@ -15,7 +15,7 @@ import { isWriteStatement } from "../../influxql/is-write-statement.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
-import { measurementsOfLines } from "../../models/series/lines/line-measurements.ts";
+import { distinctMeasurementsInLines } from "../../models/series/lines/line-measurements.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { QueryCaller } from "../series/results/query-caller.ts";
 import type { SeriesCredentials } from "../series/access/series-credentials.ts";
@@ -214,7 +214,7 @@ export class SeriesAccessControl {
     };
     if (!caller.may("WRITE", database)) refuse(`database ${shown}`);
     if (caller.pattern === undefined) return;
-    for (const measurement of measurements ?? measurementsOfLines(lines)) {
+    for (const measurement of measurements ?? distinctMeasurementsInLines(lines)) {
       if (!caller.pattern.matches(measurement)) {
         refuse(`measurement ${JSON.stringify(measurement)} of database ${shown}`);
       }

@@ -1,10 +1,13 @@
 /** The payload of FUNCTION DUMP: an RDB opcode and the source of each library, then a footer. */
 import { keyFromBytes } from "../../base/key.ts";
-import { withFooter, withoutFooter } from "../../models/keys/rdb/payload-footer.ts";
+import {
+  appendDumpFooter,
+  verifyAndStripDumpFooter,
+} from "../../models/keys/rdb/payload-footer.ts";
 import { RdbInput } from "../../models/keys/rdb/rdb-input.ts";
-import type { RdbReader } from "../../models/keys/rdb/rdb-input.ts";
+import type { RdbParseGenerator } from "../../models/keys/rdb/rdb-input.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
-import { readPartsFromBuffer } from "../../models/keys/rdb/read-value.ts";
+import { runRdbParserOnBuffer } from "../../models/keys/rdb/read-value.ts";
 import { checkLibraryLimit, totalLuaLibraryLimits } from "./function-rows.ts";
 import { invalidScriptError } from "./script.ts";
 
@@ -15,16 +18,16 @@ const RDB_VERSION = 10;
 export function dumpLibraries(sources: readonly string[]): Buffer {
   const out = new RdbOutput();
   for (const source of sources) out.raw([LIBRARY]).text(source);
-  return withFooter(out, RDB_VERSION);
+  return appendDumpFooter(out, RDB_VERSION);
 }
 
 export function librarySourcesInDump(payload: Buffer): string[] {
   // The reader cannot detect the end of its input, so RDB's end-of-file opcode is appended.
-  const bytes = Buffer.concat([withoutFooter(payload), Buffer.of(END)]);
-  return Array.from(readPartsFromBuffer(bytes, readSources()), (source) => keyFromBytes(source));
+  const bytes = Buffer.concat([verifyAndStripDumpFooter(payload), Buffer.of(END)]);
+  return Array.from(runRdbParserOnBuffer(bytes, readSources()), (source) => keyFromBytes(source));
 }
 
-function* readSources(): RdbReader<void, Buffer> {
+function* readSources(): RdbParseGenerator<void, Buffer> {
   const input = new RdbInput(totalLuaLibraryLimits.bytes);
   for (let count = 1; ; count++) {
     const opcode = (yield 1).readUInt8();

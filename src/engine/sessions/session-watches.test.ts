@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
-import { deleteKey, expireKey } from "../../models/keys/generic.ts";
-import { setFields } from "../../models/keys/hashes.ts";
+import { deleteKey, setKeyExpiry } from "../../models/keys/generic.ts";
+import { setHashFields } from "../../models/keys/hashes.ts";
 import { setString } from "../../models/keys/strings.ts";
 import { SessionWatchedKeys } from "./session-watches.ts";
 
@@ -14,7 +14,7 @@ async function opened() {
   const set = (key: string) => run((tx, keys) => setString(tx, keys, { key, value }));
   const expire = (key: string) => {
     const condition = {};
-    run((tx, keys) => expireKey(tx, keys, { key, expiresAt: keys.now + 50, condition }));
+    run((tx, keys) => setKeyExpiry(tx, keys, { key, expiresAt: keys.now + 50, condition }));
   };
   const watch = (...names: string[]) => {
     const watches = new SessionWatchedKeys(shard);
@@ -27,14 +27,14 @@ async function opened() {
 test("SessionWatchedKeys notices every write to its keys and none to others", async () => {
   const { run, set, watch } = await opened();
   set("a");
-  run((tx, keys) => setFields(tx, keys, { key: "h", fields: [["f", value]] }));
+  run((tx, keys) => setHashFields(tx, keys, { key: "h", fields: [["f", value]] }));
   const a = watch("a", "a");
   const h = watch("h");
   const absent = watch("b");
   assert.equal(a.watches.size, 1);
   set("c");
   assert.deepEqual([a.changed(), h.changed(), absent.changed()], [false, false, false]);
-  run((tx, keys) => setFields(tx, keys, { key: "h", fields: [["f", value]] }));
+  run((tx, keys) => setHashFields(tx, keys, { key: "h", fields: [["f", value]] }));
   assert.deepEqual([a.changed(), h.changed(), absent.changed()], [false, true, false]);
   run((tx, keys) => deleteKey(tx, keys, "a"));
   set("b");
@@ -62,7 +62,7 @@ test("SessionWatchedKeys.isInFlight() detects writes that reads do not show yet"
   const { context, log, pass, run, set, shard } = await opened();
   const watches = new SessionWatchedKeys(shard);
   const inFlight = (key: string) => watches.isInFlight(context(), [key]);
-  run((tx, keys) => setFields(tx, keys, { key: "h", fields: [["f", value]] }));
+  run((tx, keys) => setHashFields(tx, keys, { key: "h", fields: [["f", value]] }));
   set("b");
   await pass(0);
   log.hold();

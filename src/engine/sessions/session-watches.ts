@@ -8,8 +8,8 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
-import { findHeader } from "../../models/keys/keys.ts";
-import type { KeyContext } from "../../models/keys/keys.ts";
+import { findLiveKeyHeader } from "../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { KeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { TransactionFootprint, RetryPriority } from "../../shard/retry-priorities.ts";
@@ -27,11 +27,11 @@ const WATCH_IDLE_MS_MAX = 100;
 /** The session state that a WATCH reads again after each wait. */
 interface WatchingSession {
   readonly context: { readonly isAbandoned: boolean };
-  keys(): KeyContext;
+  keys(): KeyOperationContext;
 }
 
 interface WatchedKey {
-  readonly space: KeyContext["space"];
+  readonly space: KeyOperationContext["space"];
   readonly key: Key;
   readonly wasThere: boolean;
 }
@@ -80,7 +80,7 @@ export class SessionWatchedKeys {
   }
 
   /** Starts watching keys for changes after their newest state. */
-  add(keys: KeyContext, names: readonly Key[]): void {
+  add(keys: KeyOperationContext, names: readonly Key[]): void {
     if (this.#keys.length + names.length > KEYS_MAX) {
       throw new CronosError("TOO_LARGE", `WATCH must be given at most ${KEYS_MAX} keys`);
     }
@@ -88,7 +88,7 @@ export class SessionWatchedKeys {
     const { space } = keys;
     const ranges: WatchedRange[] = [];
     for (const key of new Set(names)) {
-      const wasThere = findHeader(tip, keys, key) !== undefined;
+      const wasThere = findLiveKeyHeader(tip, keys, key) !== undefined;
       this.#keys.push({ space, key, wasThere });
       // Do not watch the rows of an already expired key, because its removal must not count as a
       // change.
@@ -100,7 +100,7 @@ export class SessionWatchedKeys {
   }
 
   /** Returns the rows that a transaction watching these keys is assumed to read and write. */
-  #readWriteSet(keys: KeyContext, names: readonly Key[]): TransactionFootprint {
+  #readWriteSet(keys: KeyOperationContext, names: readonly Key[]): TransactionFootprint {
     const area = new KeyRangeSet();
     for (const key of names) {
       for (const { start, end } of rowsOf(keys, key)) area.deleteRange(start, end);
@@ -109,7 +109,7 @@ export class SessionWatchedKeys {
   }
 
   /** Returns true if the keys have writes that are not durable yet, which reads may not show. */
-  isInFlight(keys: KeyContext, names: readonly Key[]): boolean {
+  isInFlight(keys: KeyOperationContext, names: readonly Key[]): boolean {
     const { pending, tip, durable } = this.#shard;
     if (pending === undefined) return false;
     return names.some((key) => {
@@ -125,16 +125,16 @@ export class SessionWatchedKeys {
   }
 
   /** Returns true if any watched key has been written or has expired. */
-  haveChanged({ now, watcher }: Omit<KeyContext, "space">): boolean {
+  haveChanged({ now, watcher }: Omit<KeyOperationContext, "space">): boolean {
     if (this.#rows.some(({ isTouched }) => isTouched)) return true;
     return this.#keys.some(({ space, key, wasThere }) => {
-      const row = findHeader(this.#shard.tip, { space, now, watcher }, key);
+      const row = findLiveKeyHeader(this.#shard.tip, { space, now, watcher }, key);
       return (row !== undefined) !== wasThere;
     });
   }
 
   /** Like haveChanged(), but a conflict also gives the session's next WATCH retry priority. */
-  checkConflict(at: Omit<KeyContext, "space">): boolean {
+  checkConflict(at: Omit<KeyOperationContext, "space">): boolean {
     this.#hadConflict = this.size > 0 && this.haveChanged(at);
     return this.#hadConflict;
   }
@@ -156,7 +156,7 @@ export class SessionWatchedKeys {
   }
 }
 
-function rowsOf({ space }: KeyContext, key: Key): readonly WatchedRange[] {
+function rowsOf({ space }: KeyOperationContext, key: Key): readonly WatchedRange[] {
   const row = space.header(key);
   const fields = space.hashFields(key);
   return [

@@ -8,7 +8,7 @@
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
-import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
+import { descendantNamespacePaths } from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -154,7 +154,7 @@ export class Session {
 
   /** Returns the full names of a namespace's descendants, in the newest state. */
   namespacesBelow(path: string): Iterable<string> {
-    return namespacesBelow(this.#state.newestView(), path);
+    return descendantNamespacePaths(this.#state.newestView(), path);
   }
 
   /** The row range of the current namespace's ordered map. */

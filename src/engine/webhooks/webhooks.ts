@@ -11,10 +11,10 @@ import type { Group } from "../../models/events/groups/group.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import {
   encodeJsonRowValue,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
-  readWebhookKey,
-  webhookKey,
+  decodeWebhookRowKey,
+  webhookRowKey,
   webhookPrefix,
 } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -219,7 +219,7 @@ export class WebhookManager {
         headers: request.headers,
         user: request.user,
       };
-      tx.put(webhookKey(topic.id, group.name), encodeJsonRowValue(row));
+      tx.put(webhookRowKey(topic.id, group.name), encodeJsonRowValue(row));
       tx.onDurable(() => this.#reconcile());
       const isMade = old === undefined && request.secret === undefined;
       return { ...this.#infoOf({ group, namespace, row }), secret: isMade ? secret : undefined };
@@ -230,7 +230,7 @@ export class WebhookManager {
     const { shard, model } = this.#parts;
     return shard.execute((tx) => {
       const topic = model.catalog.findOpen(topicRef(webhookRef.namespaceId, webhookRef.topic));
-      const key = topic && webhookKey(topic.id, webhookRef.group);
+      const key = topic && webhookRowKey(topic.id, webhookRef.group);
       if (key === undefined || tx.get(key) === undefined) return false;
       tx.delete(key);
       tx.onApplied(() => this.#reconcileSoon());
@@ -256,9 +256,9 @@ export class WebhookManager {
 
   #stored(): Stored[] {
     const { shard, model, namespaceName } = this.#parts;
-    const rows = Array.from(shard.tip.range(webhookPrefix, prefixEnd(webhookPrefix)));
+    const rows = Array.from(shard.tip.range(webhookPrefix, prefixUpperBound(webhookPrefix)));
     return rows.flatMap(([key, value]) => {
-      const { topicId, name } = readWebhookKey(key);
+      const { topicId, name } = decodeWebhookRowKey(key);
       const topic = model.catalog.byId(topicId);
       const group = topic && model.groups.of(topic).get(name);
       const namespace = topic && namespaceName(topic.namespaceId);
@@ -346,7 +346,7 @@ export class WebhookManager {
   }
 
   async #markGone(group: Group, row: WebhookRow): Promise<void> {
-    const key = webhookKey(group.topic.id, group.name);
+    const key = webhookRowKey(group.topic.id, group.name);
     await this.#parts.shard.execute((tx) => {
       const stored = tx.get(key);
       // Ignore the 410 Gone response if the webhook was changed or deleted after the request was

@@ -7,7 +7,7 @@ import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
-import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
+import type { TextAndGeoIndexes } from "../../mql/filter/search-indexes.ts";
 import { indexStoresEntryRows } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { IndexKeyExtractor } from "./index-keys.ts";
@@ -89,7 +89,7 @@ export class CompiledBucketRules {
   readonly withEntries: readonly CompiledIndexRules[];
   readonly vectors: readonly VectorRowWriter[];
   /** The index definitions that $text, $near and $geoNear need. */
-  readonly searchIndexes: SearchIndexes;
+  readonly searchIndexes: TextAndGeoIndexes;
   readonly validator: DocumentValidator | undefined;
   #plain: ReadonlyMap<string, Index> | undefined;
 

@@ -8,7 +8,7 @@ import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
 import { showValue } from "../../mql/show-value.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { namespacePaths } from "../namespaces/namespaces.ts";
+import { namespacePathsById } from "../namespaces/namespaces.ts";
 import { readDocumentByIdKey } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketCatalog } from "./catalog.ts";
@@ -26,7 +26,7 @@ export interface DuplicateId {
 }
 
 export function findDuplicateIds(viewOf: (shard: number) => ReadView): DuplicateId[] {
-  const paths = namespacePaths(viewOf(0));
+  const paths = namespacePathsById(viewOf(0));
   return bucketsDividedByNonIdKey(viewOf(0)).flatMap((bucket) => {
     const namespace = paths.get(bucket.namespaceId) ?? String(bucket.namespaceId);
     return Array.from(sharedIdKeys(bucket, viewOf), ([idKey, shards]) => {

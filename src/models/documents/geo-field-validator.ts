@@ -6,10 +6,10 @@ import { isError } from "../../base/any-realm.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { bsonTypes, isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { FieldReader } from "../../mql/expression/field-reader.ts";
+import { FieldPathReader } from "../../mql/expression/field-reader.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import { ValidationBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
+import { PolygonValidationBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
 import {
   decodeGeoValue,
   EncodedGeoValue,
@@ -18,14 +18,14 @@ import {
   isGeoArray,
   isGeoDocument,
   geoChildrenOf,
-  showGeoValue,
+  formatGeoValuePreview,
 } from "../../mql/filter/geo/geo-value.ts";
 import type { GeoValue } from "../../mql/filter/geo/geo-value.ts";
 import { hasStrictWinding } from "../../mql/filter/geo/geometry.ts";
 import {
-  coordinateOf,
+  readCoordinateNumber,
   isValidLngLat,
-  legacyCoordinates,
+  readLegacyCoordinatePair,
 } from "../../mql/filter/geo/coordinates.ts";
 import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -38,14 +38,14 @@ type Check = (value: GeoValue) => void;
 
 export class GeoFieldValidator {
   readonly #names: readonly string[];
-  readonly #reader: FieldReader;
+  readonly #reader: FieldPathReader;
   readonly #hasSameBytes: (a: Buffer, b: Buffer) => boolean;
   readonly #check: Check;
   readonly #partial: Filter | undefined;
 
   constructor(path: string, check: Check, partial: Filter | undefined) {
     this.#names = path.split(".");
-    this.#reader = new FieldReader(this.#names);
+    this.#reader = new FieldPathReader(this.#names);
     this.#hasSameBytes = createFieldsEqualPredicate([path]);
     this.#check = check;
     this.#partial = partial;
@@ -81,7 +81,7 @@ export class GeoFieldValidator {
     } catch (error) {
       if (wasIndexed && isUnchanged(value, this.#read(before))) return;
       const reason = isError(error) ? error.message : String(error);
-      const shown = showGeoValue(geoValueAt(document, bsonTypes.document, 0));
+      const shown = formatGeoValuePreview(geoValueAt(document, bsonTypes.document, 0));
       if (error instanceof PlanarCoordinateError) {
         throw mqlError(error.code, `${reason} :: caused by :: ${shown}`);
       }
@@ -119,23 +119,23 @@ function isEmpty(value: BsonValue): boolean {
   return isDocument(value) ? value.size === 0 : isArray(value) && value.length === 0;
 }
 
-function checkOnSphere(value: GeoValue, budget = new ValidationBudget()): void {
+function checkOnSphere(value: GeoValue, budget = new PolygonValidationBudget()): void {
   if (!(value instanceof EncodedGeoValue) && isEmpty(value)) return;
   const [first] = geoChildrenOf(value);
-  if (isGeoArray(value) && coordinateOf(first) === undefined) {
+  if (isGeoArray(value) && readCoordinateNumber(first) === undefined) {
     for (const each of geoChildrenOf(value)) checkOnSphere(each, budget);
   } else if (typeof geoFieldOf(value, "type") === "string") {
     checkGeometry(value, budget);
     if (hasStrictWinding(value)) throw new Error("can't index geometry with strict winding order");
   } else if (isGeoDocument(value) || isGeoArray(value)) {
-    const legacyPair = legacyCoordinates(value);
+    const legacyPair = readLegacyCoordinatePair(value);
     if (legacyPair === undefined) throw new Error("Point must only contain numeric elements");
     if (!isValidLngLat(legacyPair)) {
       throw new Error(
         `Longitude/latitude is out of bounds, lng: ${legacyPair.x} lat: ${legacyPair.y}`,
       );
     }
-  } else throw new Error(`geo element must be an array or object: ${showGeoValue(value)}`);
+  } else throw new Error(`geo element must be an array or object: ${formatGeoValuePreview(value)}`);
 }
 
 function checkOnPlane(value: BsonValue, { min, max }: CoordinateRange): void {
@@ -146,7 +146,7 @@ function checkOnPlane(value: BsonValue, { min, max }: CoordinateRange): void {
     return;
   }
   if (parts.length < 2) throw new PlanarCoordinateError(13068, "geo field only has 1 element");
-  const legacyPair = legacyCoordinates(value);
+  const legacyPair = readLegacyCoordinatePair(value);
   if (legacyPair === undefined) {
     throw new PlanarCoordinateError(
       16804,

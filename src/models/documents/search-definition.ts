@@ -3,7 +3,7 @@ import { toDouble } from "../../bson/arithmetic.ts";
 import { isNumeric } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
-import type { GeoIndex, SearchIndexes } from "../../mql/filter/search-indexes.ts";
+import type { GeoIndex, TextAndGeoIndexes } from "../../mql/filter/search-indexes.ts";
 import { TextIndex } from "../../mql/filter/text/text-index.ts";
 import type { Index } from "./bucket.ts";
 import { textWeightsOf, isTextKeyPattern } from "./text-definition.ts";
@@ -12,7 +12,7 @@ import { textWeightsOf, isTextKeyPattern } from "./text-definition.ts";
  * Returns the text and geo indexes that queries may use, excluding hidden indexes and new indexes
  * that are not ready. While an index is being rebuilt, its searches scan the documents.
  */
-export function usableTextAndGeoIndexes(indexes: readonly Index[]): SearchIndexes {
+export function usableTextAndGeoIndexes(indexes: readonly Index[]): TextAndGeoIndexes {
   const usable = indexes.filter(({ isHidden, state, isRebuilding }) => {
     return !isHidden && (state === "ready" || isRebuilding === true);
   });

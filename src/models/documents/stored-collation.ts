@@ -7,11 +7,11 @@
  * therefore return errors for the bucket instead of reading or writing incompatible entries.
  */
 import type { BsonDocument } from "../../bson/types.ts";
-import { FOLD_VERSION } from "../../mql/collation-fold.ts";
+import { FOLD_ALGORITHM_VERSION } from "../../mql/collation-fold.ts";
 import { collationRuntimeVersion } from "../../ports/unicode-runtime.ts";
 
 const FIELD = "folding";
-const currentFolding = `${FOLD_VERSION}, ${collationRuntimeVersion}`;
+const currentFolding = `${FOLD_ALGORITHM_VERSION}, ${collationRuntimeVersion}`;
 /** Marks an index whose entries may come from several versions. It matches no version. */
 const NO_FOLDING = "";
 

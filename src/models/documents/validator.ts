@@ -8,13 +8,13 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
-import type { Mismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
+import type { MismatchExplanation } from "../../mql/filter/reasons/explain-mismatch.ts";
 import { topLevelValue } from "../../mql/mql-document.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import type { Bucket } from "./bucket.ts";
 
 /** The result of validation: null if accepted, a mismatch, or an error from an expression. */
-type Outcome = Mismatch | Error | null;
+type Outcome = MismatchExplanation | Error | null;
 
 export class DocumentValidator {
   readonly #spec: BsonDocument;

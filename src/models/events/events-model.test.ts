@@ -6,7 +6,7 @@ import { EventsShard } from "../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
-import { encodePosition } from "./topics/position.ts";
+import { encodeGroupPosition } from "./topics/position.ts";
 
 const gone = { kind: "gone", error: "Connection ended" } as const;
 
@@ -45,7 +45,7 @@ test("a stored position beyond the end of a topic skips no events after a restar
   const at = member.group.partitions.get(0);
   assert.ok(at);
   const position = { ...at.position(), sequence: 0, offset: 50, offsetMin: 50 };
-  shard.run((tx) => tx.put(at.key, encodePosition(position)));
+  shard.run((tx) => tx.put(at.key, encodeGroupPosition(position)));
   await model.consumers.leave(member, gone);
   // Restart twice, to check that events published between the restarts are not skipped either.
   model.start();

@@ -54,7 +54,7 @@ import { ScheduleOverlapChecker } from "./schedules/overlap-check.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
 import { cancelledReason, noResponseErrorMessages } from "./groups/unanswered.ts";
-import { deliverySecretKey } from "./topics/rows.ts";
+import { deliveryIdSecretKey } from "./topics/rows.ts";
 import type { DeliveryOutcome } from "./deliveries/delivery-outcome-writer.ts";
 import { DeliveryOutcomeWriter } from "./deliveries/delivery-outcome-writer.ts";
 import { storeRateLimitRefunds } from "./deliveries/start-records.ts";
@@ -454,10 +454,10 @@ export class EventsModel implements DerivedState {
 
   /** Returns the secret key that signs delivery ids, creating it at the first startup. */
   #ensureKey(): Buffer {
-    const stored = this.#shard.tip.get(deliverySecretKey);
+    const stored = this.#shard.tip.get(deliveryIdSecretKey);
     if (stored !== undefined) return Buffer.from(stored);
     const key = Buffer.from(this.#random.bytes(SIP_KEY_BYTES));
-    this.#shard.run((tx) => tx.put(deliverySecretKey, key));
+    this.#shard.run((tx) => tx.put(deliveryIdSecretKey, key));
     return key;
   }
 

@@ -20,15 +20,15 @@ import type { LeaseStore } from "./deliveries/leases.ts";
 import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { RetentionRunner } from "./retention/retention-runner.ts";
-import { rateWindowsPrefix } from "./topics/rows.ts";
+import { rateLimitWindowsPrefix } from "./topics/rows.ts";
 import type { DeliveryOutcomeWriter } from "./deliveries/delivery-outcome-writer.ts";
-import { loadPartition } from "./topics/partition-checkpoint.ts";
+import { restorePartitionCounters } from "./topics/partition-checkpoint.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicRow } from "./topics/topic.ts";
 import { indexDeadLetters } from "./groups/dead-indexer.ts";
 import type { EventHistory } from "./history/event-history.ts";
 import { deletePartitionsExcept } from "./topics/divided-rows.ts";
-import { encodePosition } from "./topics/position.ts";
+import { encodeGroupPosition } from "./topics/position.ts";
 
 interface TopicLifecycleDependencies {
   readonly shard: Shard;
@@ -73,7 +73,7 @@ export class TopicLifecycle {
       // Store the positions of ephemeral groups, which are normally kept only in memory.
       for (const { ephemeral, partitions } of groups.of(topic).values()) {
         if (!ephemeral) continue;
-        for (const at of partitions.values()) tx.put(at.key, encodePosition(at.position()));
+        for (const at of partitions.values()) tx.put(at.key, encodeGroupPosition(at.position()));
       }
       catalog.replace(tx, topic.ref, { ...topic.row, away: targetShard });
     });
@@ -141,7 +141,7 @@ export class TopicLifecycle {
     const { tip } = shard;
     leases.load(tip, group);
     dispatcher.applyLimits(group);
-    const prefix = rateWindowsPrefix(group.topic.id, group.id);
+    const prefix = rateLimitWindowsPrefix(group.topic.id, group.id);
     const stale = group.limiter?.restore(tip, prefix) ?? [];
     if (stale.length > 0) shard.run((tx) => stale.forEach((row) => tx.delete(row)));
   }
@@ -150,7 +150,7 @@ export class TopicLifecycle {
   loadTopic(view: ReadView, topic: Topic): void {
     const { groups, successors, consumers } = this.#parts;
     this.connectFiring(topic);
-    for (const partition of topic.partitions) loadPartition(view, partition);
+    for (const partition of topic.partitions) restorePartitionCounters(view, partition);
     successors.load(view, topic);
     for (const removedGroup of groups.load(view, topic)) {
       consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);

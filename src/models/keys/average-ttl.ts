@@ -1,8 +1,8 @@
 /** Estimates the average time to live of a namespace's keys, for statistics. */
 import { encodeKeyU48 } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { KeyContext } from "./keys.ts";
-import { expiryPrefix, expiryPrefixEnd, readExpiryKey } from "./rows.ts";
+import type { KeyOperationContext } from "./keys.ts";
+import { expiryPrefix, expiryPrefixEnd, decodeExpiryRowKey } from "./rows.ts";
 
 /** The number of keys sampled from each end of the expiry index. */
 const SAMPLE_KEYS = 500;
@@ -11,13 +11,13 @@ const SAMPLE_KEYS = 500;
  * Returns the average time to live in ms of the keys that have an expiry, or 0 if there are none.
  * With many keys, the result is estimated from the keys that expire first and last.
  */
-export function averageTtl(view: ReadView, { space, now }: KeyContext): number {
+export function averageTtlMs(view: ReadView, { space, now }: KeyOperationContext): number {
   let sum = 0;
   let count = 0;
   for (const reverse of [false, true]) {
     const options = { reverse, limit: SAMPLE_KEYS };
     for (const [key] of view.range(expiryPrefix + encodeKeyU48(now), expiryPrefixEnd, options)) {
-      const { at, namespaceId } = readExpiryKey(key);
+      const { at, namespaceId } = decodeExpiryRowKey(key);
       if (namespaceId !== space.namespaceId) continue;
       sum += at - now;
       count++;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
-import { findKeysFaults } from "./check-keys.ts";
-import { countFields, listFields, setFields } from "./hashes.ts";
+import { findKeyIntegrityFaults } from "./check-keys.ts";
+import { countHashFields, listHashFields, setHashFields } from "./hashes.ts";
 import { countKeys, putKeyCounts } from "./keys.ts";
 import { getString, setString, setStringWithOptions } from "./strings.ts";
 
@@ -17,7 +17,7 @@ async function filled(): Promise<KeysFixture> {
   const db = await keysFixture();
   db.run((tx, keys) => {
     for (const key of ["h", "h\0", long]) {
-      setFields(tx, keys, {
+      setHashFields(tx, keys, {
         key,
         fields: [
           ["a", value],
@@ -35,19 +35,19 @@ async function filled(): Promise<KeysFixture> {
 
 /** Finds and repairs all faults, and returns their descriptions. */
 function repaired(db: KeysFixture): string[] {
-  const faults = [...findKeysFaults(db.shard.tip)];
+  const faults = [...findKeyIntegrityFaults(db.shard.tip)];
   for (const { steps } of faults) {
     for (const step of steps(db.context().watcher.newId)) db.shard.run(step);
   }
-  assert.deepEqual([...findKeysFaults(db.shard.tip)], []);
+  assert.deepEqual([...findKeyIntegrityFaults(db.shard.tip)], []);
   return faults.map(({ problem }) => problem);
 }
 
-test("findKeysFaults() finds nothing in consistent data", async () => {
+test("findKeyIntegrityFaults() finds nothing in consistent data", async () => {
   assert.deepEqual(repaired(await filled()), []);
 });
 
-test("findKeysFaults(): orphaned fields are deleted, even if another key has the hash's name", async () => {
+test("findKeyIntegrityFaults(): orphaned fields are deleted, even if another key has the hash's name", async () => {
   const db = await filled();
   db.run((tx, keys) => {
     tx.delete(keys.space.header("h\0"));
@@ -58,11 +58,11 @@ test("findKeysFaults(): orphaned fields are deleted, even if another key has the
     '3 fields exist without their hash "h\\u0000"',
     '1 fields exist without their hash "s"',
   ]);
-  assert.equal(countFields(db.shard.tip, db.context(), "h"), 3);
+  assert.equal(countHashFields(db.shard.tip, db.context(), "h"), 3);
   assert.equal(String(getString(db.shard.tip, db.context(), "s")), "v");
 });
 
-test("findKeysFaults(): a hash's field count is corrected, and an empty hash is deleted", async () => {
+test("findKeyIntegrityFaults(): a hash's field count is corrected, and an empty hash is deleted", async () => {
   const db = await filled();
   db.run((tx, keys) => {
     tx.delete(`${keys.space.hashFields("h")}a`);
@@ -74,11 +74,11 @@ test("findKeysFaults(): a hash's field count is corrected, and an empty hash is 
   assert.match(second, /^Hash "longlong.*…" counts 3 fields: it has 0$/);
   const told = "Namespace 0 counts 6 keys, 2 of them with an expiry: has 5 and 2";
   assert.equal(count, told);
-  assert.equal(listFields(db.shard.tip, db.context(), { key: "h" }).length, 2);
+  assert.equal(listHashFields(db.shard.tip, db.context(), { key: "h" }).length, 2);
   assert.equal(countKeys(db.shard.tip, db.context().space), 5);
 });
 
-test("findKeysFaults(): a missing expiry row is restored", async () => {
+test("findKeyIntegrityFaults(): a missing expiry row is restored", async () => {
   const db = await filled();
   db.run((tx, keys) => tx.delete(keys.space.expiry("timed", EXPIRY)));
   assert.deepEqual(repaired(db), ['Key "timed" expires without an expiry row']);

@@ -16,13 +16,13 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
   headerBodyOffset,
-  collectionId,
-  hashFieldCount,
-  headerExpiry,
+  collectionIdFromHeader,
+  hashFieldCountFromHeader,
+  expiryFromHeader,
   keyNameFromHeader,
-  headerType,
+  keyTypeFromHeader,
   COLLECTION_ID_BYTES,
-  keyTypes,
+  keyTypeCodes,
 } from "./header.ts";
 import { keyTypeInfoOfHeader } from "./key-types.ts";
 import { countKeys, countKeysWithExpiry, putKeyCounts } from "./keys.ts";
@@ -35,11 +35,11 @@ import {
   headerRowPrefix,
   Keyspace,
 } from "./rows.ts";
-import { checkCollection } from "./salvage/check-collection.ts";
+import { findCollectionFault } from "./salvage/check-collection.ts";
 import type { CollectionFault, RepairSteps } from "./salvage/check-collection.ts";
 import { countRows } from "./salvage/salvage-report.ts";
 
-export interface KeysFault {
+export interface KeyIntegrityFault {
   /** A description of the inconsistency, as a sentence without a final period. */
   readonly problem: string;
   /** The steps that repair the fault. They leave correct rows unchanged. */
@@ -56,11 +56,11 @@ const TAIL_AT = 6;
  * Scans all rows of keys and yields the faults, which must all be repaired in that order.
  * `arriving` has the prefixes of elements that came from another shard ahead of their headers.
  */
-export function* findKeysFaults(
+export function* findKeyIntegrityFaults(
   view: ReadView,
   arriving: readonly Key[] = [],
-): Generator<KeysFault, void> {
-  const owned = new OwnedPrefixes(arriving);
+): Generator<KeyIntegrityFault, void> {
+  const owned = new RowPrefixSet(arriving);
   const counts = new Map<number, KeyCounts>();
   for (const [row] of view.range(keyCountPrefix, keyCountPrefixEnd)) {
     counts.set(readKeyU32(row, NAMESPACE_AT), { keys: 0, timed: 0 });
@@ -68,19 +68,21 @@ export function* findKeysFaults(
   for (const [row, header] of view.range(headerRowPrefix, keyAfterPrefix(headerRowPrefix))) {
     const namespaceId = readKeyU32(row, NAMESPACE_AT);
     const found = { space: new Keyspace(namespaceId), tail: row.slice(TAIL_AT), header };
-    const fields = headerType(header) === keyTypes.hash ? countFieldRows(view, found) : undefined;
-    if (fields !== undefined && fields !== hashFieldCount(header)) yield wrongFields(found, fields);
+    const fields =
+      keyTypeFromHeader(header) === keyTypeCodes.hash ? countFieldRows(view, found) : undefined;
+    if (fields !== undefined && fields !== hashFieldCountFromHeader(header))
+      yield wrongFields(found, fields);
     if (fields === 0) continue;
     if (keyTypeInfoOfHeader(header).rowsBy === "id") {
       const { space, tail } = found;
-      owned.add(space.elements + collectionId(header));
+      owned.add(space.elements + collectionIdFromHeader(header));
       const stored = { space, key: keyNameFromHeader(tail, header), header: Buffer.from(header) };
-      const fault = checkCollection(view, stored);
+      const fault = findCollectionFault(view, stored);
       if (fault !== undefined) yield collectionFault(found, fault);
       if (fault?.isEmptied === true) continue;
     }
     const { keys, timed } = counts.get(namespaceId) ?? { keys: 0, timed: 0 };
-    const isTimed = headerExpiry(header) !== 0;
+    const isTimed = expiryFromHeader(header) !== 0;
     counts.set(namespaceId, { keys: keys + 1, timed: timed + (isTimed ? 1 : 0) });
     if (isTimed && view.get(expiryRow(found)) === undefined) yield missingExpiryRow(found);
   }
@@ -88,9 +90,9 @@ export function* findKeysFaults(
   yield* lostElements(view, owned);
   for (const [namespaceId, right] of counts) {
     const space = new Keyspace(namespaceId);
-    const told = { keys: countKeys(view, space), timed: countKeysWithExpiry(view, space) };
-    if (told.keys === right.keys && told.timed === right.timed) continue;
-    const counted = `${told.keys} keys, ${told.timed} of them with an expiry`;
+    const storedCounts = { keys: countKeys(view, space), timed: countKeysWithExpiry(view, space) };
+    if (storedCounts.keys === right.keys && storedCounts.timed === right.timed) continue;
+    const counted = `${storedCounts.keys} keys, ${storedCounts.timed} of them with an expiry`;
     yield {
       problem: `Namespace ${namespaceId} counts ${counted}: has ${right.keys} and ${right.timed}`,
       steps: oneStep((tx) => putKeyCounts(tx, space, right)),
@@ -109,7 +111,10 @@ function countFieldRows(view: ReadView, { space, tail }: Omit<FoundKey, "header"
   return countRows(view, space.fields + encodeKeyBytes(tail));
 }
 
-function collectionFault({ space, tail, header }: FoundKey, fault: CollectionFault): KeysFault {
+function collectionFault(
+  { space, tail, header }: FoundKey,
+  fault: CollectionFault,
+): KeyIntegrityFault {
   const isLoss = fault.losses.length > 0;
   const what = isLoss ? `has lost ${fault.losses.join(", ")}` : "has wrong counts or indexes";
   const problem = `Key ${keyName(space, tail)} (${keyTypeInfoOfHeader(header).name}) ${what}`;
@@ -121,13 +126,13 @@ function oneStep(repair: (tx: Transaction) => void): RepairSteps {
 }
 
 function expiryRow({ space, tail, header }: FoundKey): Key {
-  return space.expiry(keyNameFromHeader(tail, header), headerExpiry(header));
+  return space.expiry(keyNameFromHeader(tail, header), expiryFromHeader(header));
 }
 
-function wrongFields(found: FoundKey, fields: number): KeysFault {
+function wrongFields(found: FoundKey, fields: number): KeyIntegrityFault {
   const { space, tail, header } = found;
   return {
-    problem: `Hash ${keyName(space, tail)} counts ${hashFieldCount(header)} fields: it has ${fields}`,
+    problem: `Hash ${keyName(space, tail)} counts ${hashFieldCountFromHeader(header)} fields: it has ${fields}`,
     steps: oneStep((tx) => {
       const row = space.headers + tail;
       if (fields === 0) {
@@ -141,7 +146,7 @@ function wrongFields(found: FoundKey, fields: number): KeysFault {
   };
 }
 
-function missingExpiryRow(found: FoundKey): KeysFault {
+function missingExpiryRow(found: FoundKey): KeyIntegrityFault {
   return {
     problem: `Key ${keyName(found.space, found.tail)} expires without an expiry row`,
     steps: oneStep((tx) => tx.put(expiryRow(found), Buffer.alloc(0))),
@@ -149,7 +154,7 @@ function missingExpiryRow(found: FoundKey): KeysFault {
 }
 
 /** Finds hash fields whose key is missing or is not a hash. */
-function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFault, void> {
+function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeyIntegrityFault, void> {
   const end = keyAfterPrefix(fieldRowPrefix);
   for (let from: Key | undefined = fieldRowPrefix; from !== undefined;) {
     const [first] = view.range(from, end, { limit: 1 });
@@ -158,21 +163,21 @@ function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFa
     const space = new Keyspace(readKeyU32(row, NAMESPACE_AT));
     const { bytes: tail, next } = readKeyBytes(row, TAIL_AT);
     const start = row.slice(0, next);
-    const behind = keyAfterPrefix(start);
-    from = behind;
+    const rangeEnd = keyAfterPrefix(start);
+    from = rangeEnd;
     if (arriving.includes(start)) continue;
     const header = view.get(space.headers + tail);
-    if (header !== undefined && headerType(header) === keyTypes.hash) continue;
+    if (header !== undefined && keyTypeFromHeader(header) === keyTypeCodes.hash) continue;
     const fields = countFieldRows(view, { space, tail });
     yield {
       problem: `${fields} fields exist without their hash ${keyName(space, tail)}`,
-      steps: oneStep((tx) => tx.deleteRange(start, behind)),
+      steps: oneStep((tx) => tx.deleteRange(start, rangeEnd)),
     };
   }
 }
 
 /** Finds collection rows whose id does not appear in any header. */
-function* lostElements(view: ReadView, owned: OwnedPrefixes): Generator<KeysFault, void> {
+function* lostElements(view: ReadView, owned: RowPrefixSet): Generator<KeyIntegrityFault, void> {
   for (let from: Key | undefined = elementRowPrefix; from !== undefined;) {
     const [first] = view.range(from, keyAfterPrefix(elementRowPrefix), { limit: 1 });
     if (first === undefined) return;
@@ -192,7 +197,7 @@ function* lostElements(view: ReadView, owned: OwnedPrefixes): Generator<KeysFaul
  * A set of row prefixes. It is partitioned by last byte, because a Set holds at most 16 million
  * entries.
  */
-class OwnedPrefixes {
+class RowPrefixSet {
   readonly #sets: Set<Key>[] = [];
 
   constructor(prefixes: readonly Key[]) {

@@ -2,18 +2,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
-import { Collection } from "./collection.ts";
-import { copyKey, deleteKey, expireKey, expiryOfKey, removeAllKeys, renameKey } from "./generic.ts";
-import { keyTypes } from "./header.ts";
+import { CollectionKeyHandle } from "./collection.ts";
+import {
+  copyKey,
+  deleteKey,
+  setKeyExpiry,
+  expiryOfKey,
+  removeKeysInNamespace,
+  renameKey,
+} from "./generic.ts";
+import { keyTypeCodes } from "./header.ts";
 import { countKeys } from "./keys.ts";
 import { setString } from "./strings.ts";
 
-const type = keyTypes.set;
+const type = keyTypeCodes.set;
 const value = Buffer.from("v");
 
 function add(db: KeysFixture, key: string, ...members: string[]): void {
   db.run((tx, keys) => {
-    const set = Collection.open(tx, keys, { key, type });
+    const set = CollectionKeyHandle.open(tx, keys, { key, type });
     for (const member of members) tx.put(set.prefix + member, value);
     set.count += members.length;
     set.state = Buffer.from("state");
@@ -33,12 +40,13 @@ test("RENAME leaves the rows of a collection alone, and COPY makes new ones", as
   add(db, "a", "x", "y");
   const rows = elementRows(db).slice(1);
   const expiresAt = db.context().now + 1_000;
-  db.run((tx, keys) => expireKey(tx, keys, { key: "a", expiresAt, condition: {} }));
+  db.run((tx, keys) => setKeyExpiry(tx, keys, { key: "a", expiresAt, condition: {} }));
   db.run((tx, keys) => renameKey(tx, keys, { from: "a", to: long, onlyIfAbsent: false }));
   assert.deepEqual(elementRows(db), rows);
   db.run((tx, keys) => copyKey(tx, keys, { from: long, to: "c", replace: false }));
   db.run((tx, keys) => deleteKey(tx, keys, long));
-  const copy = Collection.read(db.shard.tip, db.context(), { key: "c", type }) ?? assert.fail();
+  const copy =
+    CollectionKeyHandle.read(db.shard.tip, db.context(), { key: "c", type }) ?? assert.fail();
   assert.deepEqual(elementRows(db), [`${copy.prefix}x`, `${copy.prefix}y`]);
   assert.deepEqual([copy.count, String(copy.state)], [2, "state"]);
   assert.equal(expiryOfKey(db.shard.tip, db.context(), "c"), expiresAt);
@@ -52,14 +60,17 @@ test("an emptied collection is removed, and FLUSHDB leaves no rows", async () =>
   add(db, "b", "x");
   add(db, "never");
   db.run((tx, keys) => {
-    assert.throws(() => Collection.find(tx, keys, { key: "a", type: keyTypes.list }), /WRONGTYPE/);
-    const set = Collection.find(tx, keys, { key: "a", type }) ?? assert.fail();
+    assert.throws(
+      () => CollectionKeyHandle.find(tx, keys, { key: "a", type: keyTypeCodes.list }),
+      /WRONGTYPE/,
+    );
+    const set = CollectionKeyHandle.find(tx, keys, { key: "a", type }) ?? assert.fail();
     set.clear(tx);
     set.save(tx, "srem");
   });
   await db.pass(0);
   assert.deepEqual(db.told, ["sadd a", "sadd b", "srem a", "del a"]);
-  db.run((tx, keys) => removeAllKeys(tx, keys.space));
+  db.run((tx, keys) => removeKeysInNamespace(tx, keys.space));
   assert.deepEqual(elementRows(db), []);
 });
 

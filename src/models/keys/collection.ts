@@ -13,29 +13,29 @@ import type { ConflictCheckedView, Transaction } from "../../shard/transaction.t
 import {
   headerBodyOffset,
   COLLECTION_HEADER_BYTES,
-  collectionCount,
-  collectionId,
-  writeCollectionBody,
+  elementCountFromHeader,
+  collectionIdFromHeader,
+  writeCollectionCountAndId,
 } from "./header.ts";
 import type { KeyAndType, KeyType } from "./header.ts";
 import { keyTypeInfo } from "./key-types.ts";
 import {
   notifyKeyChanged,
   findHeaderForWrite,
-  putHeaderRow,
-  readHeader,
+  putHeaderReturningRow,
+  readHeaderAndRecordHit,
   removeHeader,
   removeKey,
-  requireType,
+  requireKeyType,
 } from "./keys.ts";
-import type { KeyContext } from "./keys.ts";
+import type { KeyOperationContext } from "./keys.ts";
 
 const noBytes = Buffer.alloc(0);
 
 /**
  * A handle on one collection for one command. Two handles on a key do not see each other's changes.
  */
-export class Collection {
+export class CollectionKeyHandle {
   readonly key: Key;
   readonly type: KeyType;
   /** The prefix of the collection's row keys. The type may append up to 1,880 bytes. */
@@ -44,7 +44,7 @@ export class Collection {
   count: number;
   /** The type's part of the header; empty for a new key. Replace it; do not write into it. */
   state: Buffer;
-  readonly #keys: KeyContext;
+  readonly #keys: KeyOperationContext;
   readonly #id: Key;
   #header: Uint8Array | undefined;
 
@@ -53,44 +53,56 @@ export class Collection {
    */
   static read(
     view: ConflictCheckedView,
-    keys: KeyContext,
+    keys: KeyOperationContext,
     which: KeyAndType,
-  ): Collection | undefined {
-    const header = readHeader(view, keys, which.key);
-    return header && new Collection(keys, which, header);
+  ): CollectionKeyHandle | undefined {
+    const header = readHeaderAndRecordHit(view, keys, which.key);
+    return header && new CollectionKeyHandle(keys, which, header);
   }
 
   /**
    * Opens a collection for writing. Returns undefined if the key does not exist. Throws WRONGTYPE.
    */
-  static find(tx: Transaction, keys: KeyContext, which: KeyAndType): Collection | undefined {
+  static find(
+    tx: Transaction,
+    keys: KeyOperationContext,
+    which: KeyAndType,
+  ): CollectionKeyHandle | undefined {
     const header = findHeaderForWrite(tx, keys, which.key);
-    return header && new Collection(keys, which, header);
+    return header && new CollectionKeyHandle(keys, which, header);
   }
 
   /** Opens a collection for writing, or starts a new one, which is stored only by save(). */
-  static open(tx: Transaction, keys: KeyContext, which: KeyAndType): Collection {
-    return new Collection(keys, which, findHeaderForWrite(tx, keys, which.key));
+  static open(tx: Transaction, keys: KeyOperationContext, which: KeyAndType): CollectionKeyHandle {
+    return new CollectionKeyHandle(keys, which, findHeaderForWrite(tx, keys, which.key));
   }
 
   /**
    * Starts a new collection, first removing any existing key of that name without a notification.
    */
-  static replacing(tx: Transaction, keys: KeyContext, which: KeyAndType): Collection {
+  static replacing(
+    tx: Transaction,
+    keys: KeyOperationContext,
+    which: KeyAndType,
+  ): CollectionKeyHandle {
     const row = findHeaderForWrite(tx, keys, which.key);
     if (row !== undefined) removeKey(tx, keys, { key: which.key, row });
-    return new Collection(keys, which, undefined);
+    return new CollectionKeyHandle(keys, which, undefined);
   }
 
-  private constructor(keys: KeyContext, which: KeyAndType, header: Uint8Array | undefined) {
-    requireType(header, which.type);
+  private constructor(
+    keys: KeyOperationContext,
+    which: KeyAndType,
+    header: Uint8Array | undefined,
+  ) {
+    requireKeyType(header, which.type);
     this.key = which.key;
     this.type = which.type;
     this.#keys = keys;
     this.#header = header;
-    this.#id = header === undefined ? keys.watcher.newId() : collectionId(header);
+    this.#id = header === undefined ? keys.watcher.newId() : collectionIdFromHeader(header);
     this.prefix = keys.space.elements + this.#id;
-    this.count = header === undefined ? 0 : collectionCount(header);
+    this.count = header === undefined ? 0 : elementCountFromHeader(header);
     this.state = header
       ? asBuffer(header).subarray(headerBodyOffset(header) + COLLECTION_HEADER_BYTES)
       : noBytes;
@@ -118,14 +130,15 @@ export class Collection {
     const stays = count > 0 || keyTypeInfo(type).mayBeEmpty === true;
     if (stays) {
       const bodyBytes = COLLECTION_HEADER_BYTES + state.length;
-      const row = putHeaderRow(tx, keys, { key, type, expiry: "keep", before, bodyBytes });
-      writeCollectionBody(row, count, this.#id);
+      const row = putHeaderReturningRow(tx, keys, { key, type, expiry: "keep", before, bodyBytes });
+      writeCollectionCountAndId(row, count, this.#id);
       row.set(state, row.length - state.length);
       this.#header = row;
       // If removing elements enlarged the header, use reserved space, so that removals work on a
       // full disk.
       const isLarger = before !== undefined && row.length > before.length;
-      if (isLarger && count < collectionCount(before)) tx.useReserve(row.length - before.length);
+      if (isLarger && count < elementCountFromHeader(before))
+        tx.useReserve(row.length - before.length);
     } else {
       if (before === undefined) return;
       removeHeader(tx, keys, { key, row: before });

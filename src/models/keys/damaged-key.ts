@@ -7,8 +7,8 @@ import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { headerSize, keyTypes, writeHeaderStart } from "./header.ts";
-import { expiryPrefix, expiryPrefixEnd, readExpiryKey } from "./rows.ts";
+import { headerSize, keyTypeCodes, writeCommonHeaderFields } from "./header.ts";
+import { expiryPrefix, expiryPrefixEnd, decodeExpiryRowKey } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
 /**
@@ -35,22 +35,22 @@ export function resetDamagedKey(tx: Transaction, space: Keyspace, key: Key): Uin
   const fields = space.hashFields(key);
   tx.deleteRange(fields, keyAfterPrefix(fields));
   const header = tx.reserve(space.header(key), headerSize(key, 0));
-  const expiry = findExpiry(tx, space, { key, rowsMax: EXPIRY_ROWS_MAX });
-  writeHeaderStart(header, { key, type: keyTypes.string }, expiry);
+  const expiry = findKeyInExpiryIndex(tx, space, { key, rowsMax: EXPIRY_ROWS_MAX });
+  writeCommonHeaderFields(header, { key, type: keyTypeCodes.string }, expiry);
   return header;
 }
 
 /**
  * Searches the first `rowsMax` expiry rows for the key. Returns its expiry time, or 0 if not found.
  */
-export function findExpiry(
+export function findKeyInExpiryIndex(
   view: ReadView,
   space: Keyspace,
   { key, rowsMax }: { readonly key: Key; readonly rowsMax: number },
 ): number {
   const tail = space.header(key).slice(space.headers.length);
   for (const [row] of view.range(expiryPrefix, expiryPrefixEnd, { limit: rowsMax })) {
-    const expiry = readExpiryKey(row);
+    const expiry = decodeExpiryRowKey(row);
     if (expiry.tail === tail && expiry.namespaceId === space.namespaceId) return expiry.at;
   }
   return 0;

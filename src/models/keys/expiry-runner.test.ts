@@ -3,10 +3,16 @@ import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { deleteKey, expireKey, listKeys, removeAllKeys, removeKeysEverywhere } from "./generic.ts";
-import { setFields } from "./hashes.ts";
+import {
+  deleteKey,
+  setKeyExpiry,
+  listKeys,
+  removeKeysInNamespace,
+  removeKeysInAllNamespaces,
+} from "./generic.ts";
+import { setHashFields } from "./hashes.ts";
 import { countKeys, countKeysWithExpiry } from "./keys.ts";
-import type { KeyContext } from "./keys.ts";
+import type { KeyOperationContext } from "./keys.ts";
 import { expiryPrefix, expiryPrefixEnd } from "./rows.ts";
 import { getString, setString, setStringWithOptions } from "./strings.ts";
 
@@ -18,8 +24,8 @@ test("ExpiryRunner: removes expired keys that are never read", async () => {
   db.run((tx, keys) => {
     setStringWithOptions(tx, keys, { key: "late", value, expiry: now + 500 });
     setStringWithOptions(tx, keys, { key: "soon", value, expiry: now + 100 });
-    setFields(tx, keys, { key: "hash", fields: [["f", value]] });
-    expireKey(tx, keys, { key: "hash", expiresAt: now + 100, condition: {} });
+    setHashFields(tx, keys, { key: "hash", fields: [["f", value]] });
+    setKeyExpiry(tx, keys, { key: "hash", expiresAt: now + 100, condition: {} });
   });
   await db.pass(99);
   assert.equal(countKeys(db.shard.durable, db.context().space), 3);
@@ -71,21 +77,22 @@ test("ExpiryRunner: does not conflict with a transaction that saw the key as exp
   const db = await keysFixture();
   const space = db.context().space;
   const key = "k";
-  const ways: readonly [string, (tx: InteractiveTransaction, keys: KeyContext) => void][] = [
-    ["reads it", (tx, keys) => assert.equal(getString(tx, keys, key), undefined)],
-    ["writes it", (tx, keys) => void setFields(tx, keys, { key, fields: [["f", value]] })],
-    ["deletes it", (tx, keys) => assert.equal(deleteKey(tx, keys, key), false)],
+  const ways: readonly [string, (tx: InteractiveTransaction, keys: KeyOperationContext) => void][] =
     [
-      "writes it twice",
-      (tx, keys) => {
-        setString(tx, keys, { key, value });
-        setString(tx, keys, { key, value });
-      },
-    ],
-  ];
+      ["reads it", (tx, keys) => assert.equal(getString(tx, keys, key), undefined)],
+      ["writes it", (tx, keys) => void setHashFields(tx, keys, { key, fields: [["f", value]] })],
+      ["deletes it", (tx, keys) => assert.equal(deleteKey(tx, keys, key), false)],
+      [
+        "writes it twice",
+        (tx, keys) => {
+          setString(tx, keys, { key, value });
+          setString(tx, keys, { key, value });
+        },
+      ],
+    ];
   for (const [name, run] of ways) {
     for (const removedFirst of [true, false]) {
-      db.run((tx) => removeAllKeys(tx, space));
+      db.run((tx) => removeKeysInNamespace(tx, space));
       db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: keys.now + 10 }));
       await db.shard.tipDurable();
       const transaction = db.shard.begin();
@@ -116,11 +123,11 @@ test("ExpiryRunner: is a conflict for a transaction that saw the key", async () 
   await assert.rejects(transaction.commit(), hasCode("CONFLICT"));
 });
 
-test("removeAllKeys: in a transaction, only later writes count as keys", async () => {
+test("removeKeysInNamespace: in a transaction, only later writes count as keys", async () => {
   const db = await keysFixture();
   db.run((tx, keys) => setString(tx, keys, { key: "a", value }));
   await db.shard.tipDurable();
-  for (const remove of [removeAllKeys, removeKeysEverywhere]) {
+  for (const remove of [removeKeysInNamespace, removeKeysInAllNamespaces]) {
     const transaction = db.shard.begin();
     deleteKey(transaction, db.context(), "a");
     setString(transaction, db.context(), { key: "b", value });

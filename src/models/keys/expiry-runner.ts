@@ -8,9 +8,9 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { firstExpiry, removeExpired } from "./generic.ts";
+import { earliestKeyExpiryTime, removeExpiredKeys } from "./generic.ts";
 import type { ExpiryBatchResult } from "./generic.ts";
-import type { KeyContext } from "./keys.ts";
+import type { KeyOperationContext } from "./keys.ts";
 
 /** The maximum number of keys removed in one operation, so that the event loop is not blocked. */
 const BATCH_KEYS = 200;
@@ -21,7 +21,7 @@ export interface ExpiryRunnerOptions {
   readonly clock: Clock;
   /** Runs an operation; resolves when it is durable. */
   readonly execute: <T>(operation: (tx: Transaction) => T) => Promise<T>;
-  readonly contextOf: (namespaceId: number, now: number) => KeyContext;
+  readonly contextOf: (namespaceId: number, now: number) => KeyOperationContext;
   /**
    * Returns a promise for the end of the current write pause, or undefined if writes are not
    * paused.
@@ -55,7 +55,7 @@ export class ExpiryRunner {
    * back.
    */
   load(view: ReadView): void {
-    this.#next = firstExpiry(view) ?? Number.POSITIVE_INFINITY;
+    this.#next = earliestKeyExpiryTime(view) ?? Number.POSITIVE_INFINITY;
     this.#arm();
   }
 
@@ -96,7 +96,7 @@ export class ExpiryRunner {
     const { clock, contextOf, execute } = this.#options;
     const now = clock.now();
     await execute((tx): ExpiryBatchResult => {
-      const scan = removeExpired(tx, {
+      const scan = removeExpiredKeys(tx, {
         now,
         limit: BATCH_KEYS,
         contextOf: (namespaceId) => contextOf(namespaceId, now),

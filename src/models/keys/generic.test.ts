@@ -4,16 +4,16 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import {
   copyKey,
-  encodingOfKey,
-  expireKey,
+  redisObjectEncodingOf,
+  setKeyExpiry,
   expiryOfKey,
   listKeys,
   randomKey,
-  removeAllKeys,
-  removeKeysEverywhere,
+  removeKeysInNamespace,
+  removeKeysInAllNamespaces,
   renameKey,
 } from "./generic.ts";
-import { getField, setFields } from "./hashes.ts";
+import { getHashField, setHashFields } from "./hashes.ts";
 import { countKeys } from "./keys.ts";
 import { Keyspace } from "./rows.ts";
 import { getString, setString, setStringWithOptions } from "./strings.ts";
@@ -40,40 +40,40 @@ test("listKeys: pages contain each key once, and no keys of other namespaces", a
   assert.deepEqual(seen, names.toSorted());
 });
 
-test("removeAllKeys clears one namespace, and removeKeysEverywhere clears all", async () => {
+test("removeKeysInNamespace clears one namespace, and removeKeysInAllNamespaces clears all", async () => {
   const db = await keysFixture();
   const other = { ...db.context(), space: new Keyspace(7) };
   db.run((tx, keys) => {
     for (const where of [keys, other]) {
       setString(tx, where, { key: "k", value });
-      setFields(tx, where, { key: "h", fields: [["f", value]] });
+      setHashFields(tx, where, { key: "h", fields: [["f", value]] });
     }
-    removeAllKeys(tx, keys.space);
+    removeKeysInNamespace(tx, keys.space);
   });
   assert.equal(countKeys(db.shard.tip, db.context().space), 0);
   assert.equal(countKeys(db.shard.tip, other.space), 2);
-  assert.ok(getField(db.shard.tip, other, { key: "h", name: "f" }) !== undefined);
-  db.run((tx) => removeKeysEverywhere(tx));
+  assert.ok(getHashField(db.shard.tip, other, { key: "h", name: "f" }) !== undefined);
+  db.run((tx) => removeKeysInAllNamespaces(tx));
   assert.equal([...db.shard.tip.range("", undefined)].length, 0);
 });
 
-test("removeAllKeys: a leftover expiry row does not affect a new key", async () => {
+test("removeKeysInNamespace: a leftover expiry row does not affect a new key", async () => {
   const db = await keysFixture();
   const key = "k";
   db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value, expiry: keys.now + 100 }));
-  db.run((tx, keys) => removeAllKeys(tx, keys.space));
+  db.run((tx, keys) => removeKeysInNamespace(tx, keys.space));
   db.run((tx, keys) => setString(tx, keys, { key, value }));
   await db.pass(200);
   assert.ok(getString(db.shard.tip, db.context(), key) !== undefined);
   assert.equal(countKeys(db.shard.tip, db.context().space), 1);
 });
 
-test("expireKey: conditions treat a missing expiry as infinitely late", async () => {
+test("setKeyExpiry: conditions treat a missing expiry as infinitely late", async () => {
   const db = await keysFixture();
   const key = "k";
   const now = db.clock.now();
   const expire = (life: number, condition: object): boolean => {
-    return db.run((tx, keys) => expireKey(tx, keys, { key, expiresAt: now + life, condition }));
+    return db.run((tx, keys) => setKeyExpiry(tx, keys, { key, expiresAt: now + life, condition }));
   };
   db.run((tx, keys) => setString(tx, keys, { key, value }));
   assert.equal(expire(50, { onlyLater: true }), false);
@@ -89,15 +89,15 @@ test("renameKey, copyKey: keep fields and expiry, and replace the target", async
   const db = await keysFixture();
   const expiresAt = db.clock.now() + 100;
   db.run((tx, keys) => {
-    setFields(tx, keys, { key: "from", fields: [["f", value]] });
-    expireKey(tx, keys, { key: "from", expiresAt, condition: {} });
-    setFields(tx, keys, { key: "to", fields: [["g", value]] });
+    setHashFields(tx, keys, { key: "from", fields: [["f", value]] });
+    setKeyExpiry(tx, keys, { key: "from", expiresAt, condition: {} });
+    setHashFields(tx, keys, { key: "to", fields: [["g", value]] });
   });
   db.run((tx, keys) => copyKey(tx, keys, { from: "from", to: "copy", replace: false }));
   db.run((tx, keys) => renameKey(tx, keys, { from: "from", to: "to", onlyIfAbsent: false }));
   for (const key of ["to", "copy"]) {
-    assert.ok(getField(db.shard.tip, db.context(), { key, name: "f" }) !== undefined);
-    assert.equal(getField(db.shard.tip, db.context(), { key, name: "g" }), undefined);
+    assert.ok(getHashField(db.shard.tip, db.context(), { key, name: "f" }) !== undefined);
+    assert.equal(getHashField(db.shard.tip, db.context(), { key, name: "g" }), undefined);
     assert.equal(expiryOfKey(db.shard.tip, db.context(), key), expiresAt);
   }
   assert.equal(countKeys(db.shard.tip, db.context().space), 2);
@@ -120,11 +120,11 @@ test("randomKey: finds some key among few and many", async () => {
   }
 });
 
-test("encodingOfKey: returns the same encoding as Redis", async () => {
+test("redisObjectEncodingOf: returns the same encoding as Redis", async () => {
   const db = await keysFixture();
   const encoding = (text: string): string | undefined => {
     db.run((tx, keys) => setString(tx, keys, { key: "k", value: Buffer.from(text) }));
-    return encodingOfKey(db.shard.tip, db.context(), "k");
+    return redisObjectEncodingOf(db.shard.tip, db.context(), "k");
   };
   assert.equal(encoding("9223372036854775807"), "int");
   assert.equal(encoding("9223372036854775808"), "embstr");

@@ -6,31 +6,31 @@ import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { listFields } from "./hashes.ts";
+import { listHashFields } from "./hashes.ts";
 import {
   headerBodyOffset,
-  hashFieldCount,
-  headerExpiry,
+  hashFieldCountFromHeader,
+  expiryFromHeader,
   keyNameFromHeader,
-  headerType,
-  keyTypes,
-  stringValue,
-  writeCollectionBody,
+  keyTypeFromHeader,
+  keyTypeCodes,
+  stringValueFromHeader,
+  writeCollectionCountAndId,
 } from "./header.ts";
 import type { KeyType } from "./header.ts";
-import { KeyError, noSuchKeyMessage } from "./key-error.ts";
+import { KeyCommandError, noSuchKeyMessage } from "./key-error.ts";
 import { elementsPrefix, keyTypeInfoOfHeader } from "./key-types.ts";
 import { isInt64Text } from "./numbers.ts";
-import type { KeyContext } from "./keys.ts";
+import type { KeyOperationContext } from "./keys.ts";
 import {
   notifyKeyChanged,
   countKeys,
-  findHeaderWithDependency,
+  findHeaderWithConflictScope,
   findHeaderForWrite,
-  findHeader,
+  findLiveKeyHeader,
   putExpiry,
-  putHeaderRow,
-  readHeader,
+  putHeaderReturningRow,
+  readHeaderAndRecordHit,
   removeHeader,
   removeKey,
 } from "./keys.ts";
@@ -39,21 +39,25 @@ import {
   keyCountPrefixEnd,
   expiryPrefix,
   expiryPrefixEnd,
-  keysPrefix,
-  keysPrefixEnd,
-  readExpiryKey,
+  keysModelPrefix,
+  keysModelPrefixEnd,
+  decodeExpiryRowKey,
 } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
 /** Returns the key's type, or undefined when it does not exist. */
-export function typeOfKey(view: ReadView, keys: KeyContext, key: Key): KeyType | undefined {
-  const row = readHeader(view, keys, key);
-  return row === undefined ? undefined : headerType(row);
+export function typeOfKey(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): KeyType | undefined {
+  const row = readHeaderAndRecordHit(view, keys, key);
+  return row === undefined ? undefined : keyTypeFromHeader(row);
 }
 
 /** Implements DEL for one key. Returns whether the key existed. */
-export function deleteKey(tx: Transaction, keys: KeyContext, key: Key): boolean {
-  const row = findHeaderWithDependency(tx, keys, { key, restsOn: "presence" });
+export function deleteKey(tx: Transaction, keys: KeyOperationContext, key: Key): boolean {
+  const row = findHeaderWithConflictScope(tx, keys, { key, restsOn: "presence" });
   if (row === undefined) return false;
   removeKey(tx, keys, { key, row });
   notifyKeyChanged(tx, keys, { event: "del", key });
@@ -75,15 +79,15 @@ export interface ExpireCondition {
  * Implements EXPIRE and its variants. Returns whether the expiry was set. A past time deletes the
  * key.
  */
-export function expireKey(
+export function setKeyExpiry(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   change: { readonly key: Key; readonly expiresAt: number; readonly condition: ExpireCondition },
 ): boolean {
   const { key, expiresAt, condition } = change;
   const row = findHeaderForWrite(tx, keys, key);
   if (row === undefined) return false;
-  const before = headerExpiry(row);
+  const before = expiryFromHeader(row);
   if (condition.onlyNone === true && before !== 0) return false;
   if (condition.onlySome === true && before === 0) return false;
   if (condition.onlyLater === true && (before === 0 || expiresAt <= before)) return false;
@@ -99,19 +103,19 @@ export function expireKey(
 }
 
 /** Implements PERSIST. Returns whether the key had an expiry. */
-export function persistKey(tx: Transaction, keys: KeyContext, key: Key): boolean {
+export function removeKeyExpiry(tx: Transaction, keys: KeyOperationContext, key: Key): boolean {
   const row = findHeaderForWrite(tx, keys, key);
-  if (row === undefined || headerExpiry(row) === 0) return false;
+  if (row === undefined || expiryFromHeader(row) === 0) return false;
   putExpiry(tx, keys, { key, row, expiry: 0 });
   notifyKeyChanged(tx, keys, { event: "persist", key });
   return true;
 }
 
 /** Returns the expiry in Unix ms, -1 if the key has no expiry, or -2 if the key does not exist. */
-export function expiryOfKey(view: ReadView, keys: KeyContext, key: Key): number {
-  const row = readHeader(view, keys, key);
+export function expiryOfKey(view: ReadView, keys: KeyOperationContext, key: Key): number {
+  const row = readHeaderAndRecordHit(view, keys, key);
   if (row === undefined) return -2;
-  const expiry = headerExpiry(row);
+  const expiry = expiryFromHeader(row);
   return expiry === 0 ? -1 : expiry;
 }
 
@@ -120,12 +124,12 @@ export function expiryOfKey(view: ReadView, keys: KeyContext, key: Key): number 
  */
 export function renameKey(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   names: { readonly from: Key; readonly to: Key; readonly onlyIfAbsent: boolean },
 ): boolean {
   const { from, to, onlyIfAbsent } = names;
   const row = findHeaderForWrite(tx, keys, from);
-  if (row === undefined) throw new KeyError(noSuchKeyMessage);
+  if (row === undefined) throw new KeyCommandError(noSuchKeyMessage);
   if (from === to) return !onlyIfAbsent;
   if (onlyIfAbsent && findHeaderForWrite(tx, keys, to) !== undefined) return false;
   if (keyTypeInfoOfHeader(row).rowsBy === "name") {
@@ -140,16 +144,20 @@ export function renameKey(
   return true;
 }
 
-export interface CopyRequest {
+export interface CopyKeyRequest {
   readonly from: Key;
   readonly to: Key;
   readonly replace: boolean;
   /** The target namespace. Default: the source's namespace. */
-  readonly into?: KeyContext;
+  readonly into?: KeyOperationContext;
 }
 
 /** Implements COPY. Returns whether the key was copied. */
-export function copyKey(tx: Transaction, keys: KeyContext, request: CopyRequest): boolean {
+export function copyKey(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  request: CopyKeyRequest,
+): boolean {
   const { from, to, replace, into = keys } = request;
   const row = findHeaderForWrite(tx, keys, from);
   if (row === undefined) return false;
@@ -163,7 +171,11 @@ export function copyKey(tx: Transaction, keys: KeyContext, request: CopyRequest)
  * Implements MOVE to another namespace. Returns false if the key is missing or already exists
  * there.
  */
-export function moveKey(tx: Transaction, keys: KeyContext, target: KeyInNamespace): boolean {
+export function moveKeyToNamespace(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  target: KeyInNamespace,
+): boolean {
   const { key } = target;
   const row = findHeaderForWrite(tx, keys, key);
   if (row === undefined || findHeaderForWrite(tx, target.keys, key) !== undefined) return false;
@@ -188,7 +200,7 @@ export interface KeyPage {
  */
 export function listKeys(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   page: { readonly from: Key; readonly limit: number },
 ): KeyPage {
   const { headers, headersEnd } = keys.space;
@@ -197,9 +209,9 @@ export function listKeys(
   for (const [row, value] of view.range(headers + page.from, headersEnd)) {
     const tail = row.slice(headers.length);
     if (seen++ >= page.limit) return { keys: listed, next: tail };
-    const expiry = headerExpiry(value);
+    const expiry = expiryFromHeader(value);
     if (expiry !== 0 && expiry <= keys.now) continue;
-    listed.push({ key: keyNameFromHeader(tail, value), type: headerType(value) });
+    listed.push({ key: keyNameFromHeader(tail, value), type: keyTypeFromHeader(value) });
   }
   return { keys: listed, next: undefined };
 }
@@ -208,14 +220,14 @@ export function listKeys(
  * Implements FLUSHDB by removing every key of the namespace. Expiry rows are deleted later, when
  * due.
  */
-export function removeAllKeys(tx: Transaction, space: Keyspace): void {
+export function removeKeysInNamespace(tx: Transaction, space: Keyspace): void {
   for (const { start, end } of space.ranges) tx.deleteRange(start, end);
   tx.delete(space.countKey);
 }
 
 /** Implements FLUSHALL. Removes every key of every namespace. */
-export function removeKeysEverywhere(tx: Transaction): void {
-  tx.deleteRange(keysPrefix, keysPrefixEnd);
+export function removeKeysInAllNamespaces(tx: Transaction): void {
+  tx.deleteRange(keysModelPrefix, keysModelPrefixEnd);
   tx.deleteRange(keyCountPrefix, keyCountPrefixEnd);
 }
 
@@ -227,7 +239,11 @@ const EVEN_DRAW_KEYS = 256;
  * namespace. In a large one, the key is picked near a random position between the first and last
  * key.
  */
-export function randomKey(view: ReadView, keys: KeyContext, random: Random): Key | undefined {
+export function randomKey(
+  view: ReadView,
+  keys: KeyOperationContext,
+  random: Random,
+): Key | undefined {
   const from = randomCursor(view, keys.space, random);
   const near = listKeys(view, keys, { from, limit: EVEN_DRAW_KEYS }).keys;
   const first = { from: "", limit: EVEN_DRAW_KEYS };
@@ -250,14 +266,14 @@ function randomCursor(view: ReadView, space: Keyspace, random: Random): Key {
   while (same < low.length && low[same] === high[same]) same++;
   const lowest = low.length > same ? low.charCodeAt(same) : 0;
   const highest = high.length > same ? high.charCodeAt(same) : 0xff;
-  let place = low.slice(0, same) + encodeKeyU8(lowest + random.below(highest - lowest + 1));
+  let position = low.slice(0, same) + encodeKeyU8(lowest + random.below(highest - lowest + 1));
   // Draw further bytes from the range that real keys use, which always includes the digits.
   for (let index = same + 1; index < Math.min(low.length, high.length, same + 9); index++) {
     const a = Math.min(low.charCodeAt(index), high.charCodeAt(index), 0x30);
     const b = Math.max(low.charCodeAt(index), high.charCodeAt(index), 0x39);
-    place += encodeKeyU8(a + random.below(b - a + 1));
+    position += encodeKeyU8(a + random.below(b - a + 1));
   }
-  return place;
+  return position;
 }
 
 /** The result of one batch of background expiry. */
@@ -269,31 +285,31 @@ export interface ExpiryBatchResult {
 }
 
 /** Removes expired keys, processing at most `limit` expiry rows. */
-export function removeExpired(
+export function removeExpiredKeys(
   tx: Transaction,
   options: {
     readonly now: number;
     readonly limit: number;
-    readonly contextOf: (namespaceId: number) => KeyContext;
+    readonly contextOf: (namespaceId: number) => KeyOperationContext;
   },
 ): ExpiryBatchResult {
   const { now, limit, contextOf } = options;
   const rows: Key[] = [];
   let next: number | undefined;
   for (const [row] of tx.range(expiryPrefix, expiryPrefixEnd, { limit: limit + 1 })) {
-    next = readExpiryKey(row).at;
+    next = decodeExpiryRowKey(row).at;
     if (next > now || rows.length === limit) break;
     rows.push(row);
     next = undefined;
   }
   for (const row of rows) {
-    const { at: due, namespaceId, tail } = readExpiryKey(row);
+    const { at: due, namespaceId, tail } = decodeExpiryRowKey(row);
     tx.delete(row);
     const keys = contextOf(namespaceId);
     const header = tx.get(keys.space.headers + tail);
     // Skip the stale expiry rows that FLUSHDB leaves, whose keys are missing or were recreated with
     // another expiry.
-    if (header === undefined || headerExpiry(header) !== due) continue;
+    if (header === undefined || expiryFromHeader(header) !== due) continue;
     const key = keyNameFromHeader(tail, header);
     removeKey(tx, keys, { key, row: header });
     notifyKeyChanged(tx, keys, { event: "expired", key });
@@ -302,9 +318,9 @@ export function removeExpired(
 }
 
 /** Returns the earliest time in the expiry index, or undefined if the index is empty. */
-export function firstExpiry(view: ReadView): number | undefined {
+export function earliestKeyExpiryTime(view: ReadView): number | undefined {
   for (const [row] of view.range(expiryPrefix, expiryPrefixEnd, { limit: 1 })) {
-    return readExpiryKey(row).at;
+    return decodeExpiryRowKey(row).at;
   }
   return undefined;
 }
@@ -315,10 +331,10 @@ export function firstExpiry(view: ReadView): number | undefined {
  */
 export function estimateKeyBytes(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, samples }: { readonly key: Key; readonly samples: number },
 ): number | undefined {
-  const row = findHeader(view, keys, key);
+  const row = findLiveKeyHeader(view, keys, key);
   if (row === undefined) return undefined;
   const bytes = keys.space.header(key).length + row.length;
   const fields = elementsPrefix(keys.space, key, row);
@@ -349,25 +365,29 @@ const EMBEDDED_BYTES_MAX = 44;
  * Implements OBJECT ENCODING. Returns the encoding that Redis would use, or undefined for a missing
  * key.
  */
-export function encodingOfKey(view: ReadView, keys: KeyContext, key: Key): string | undefined {
-  const row = findHeader(view, keys, key);
+export function redisObjectEncodingOf(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): string | undefined {
+  const row = findLiveKeyHeader(view, keys, key);
   if (row === undefined) return undefined;
-  if (headerType(row) === keyTypes.hash) {
-    if (hashFieldCount(row) > PACKED_FIELDS_MAX) return "hashtable";
-    const isPacked = listFields(view, keys, { key }).every(
+  if (keyTypeFromHeader(row) === keyTypeCodes.hash) {
+    if (hashFieldCountFromHeader(row) > PACKED_FIELDS_MAX) return "hashtable";
+    const isPacked = listHashFields(view, keys, { key }).every(
       ([name, value]) => name.length <= PACKED_BYTES_MAX && value.length <= PACKED_BYTES_MAX,
     );
     return isPacked ? "listpack" : "hashtable";
   }
   const { encodings, size } = keyTypeInfoOfHeader(row);
   if (encodings !== undefined) return encodings[size(row) <= PACKED_FIELDS_MAX ? 0 : 1];
-  const value = stringValue(row);
+  const value = stringValueFromHeader(row);
   if (isInt64Text(value)) return "int";
   return value.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
 }
 
 interface KeyInNamespace {
-  readonly keys: KeyContext;
+  readonly keys: KeyOperationContext;
   readonly key: Key;
 }
 
@@ -379,7 +399,7 @@ function copyTo(
 ): void {
   const header = copyHeader(tx, from.row, to);
   const { rowsBy, size } = keyTypeInfoOfHeader(header);
-  if (rowsBy === "id") writeCollectionBody(header, size(header), to.keys.watcher.newId());
+  if (rowsBy === "id") writeCollectionCountAndId(header, size(header), to.keys.watcher.newId());
   const source = elementsPrefix(from.keys.space, from.key, from.row);
   const target = elementsPrefix(to.keys.space, to.key, header);
   if (source === undefined || target === undefined) return;
@@ -393,10 +413,10 @@ function copyHeader(tx: Transaction, row: Uint8Array, { keys, key }: KeyInNamesp
   const old = findHeaderForWrite(tx, keys, key);
   if (old !== undefined) removeKey(tx, keys, { key, row: old });
   const body = row.subarray(headerBodyOffset(row));
-  const header = putHeaderRow(tx, keys, {
+  const header = putHeaderReturningRow(tx, keys, {
     key,
-    type: headerType(row),
-    expiry: headerExpiry(row) || "none",
+    type: keyTypeFromHeader(row),
+    expiry: expiryFromHeader(row) || "none",
     before: undefined,
     bodyBytes: body.length,
   });

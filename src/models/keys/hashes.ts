@@ -10,27 +10,27 @@ import { must } from "../../base/assert.ts";
 import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowExistsEvenIfCorrupt } from "./damaged-key.ts";
-import { hashFieldCount, keyTypes } from "./header.ts";
+import { hashFieldCountFromHeader, keyTypeCodes } from "./header.ts";
 import {
-  KeyError,
+  KeyCommandError,
   hashNotFloatMessage,
   hashNotIntegerMessage,
   incrementOverflowMessage,
 } from "./key-error.ts";
-import type { KeyContext } from "./keys.ts";
+import type { KeyOperationContext } from "./keys.ts";
 import {
   notifyKeyChanged,
-  findHeaderWithDependency,
+  findHeaderWithConflictScope,
   findHeaderForWrite,
-  putHeaderRow,
-  readHeader,
+  putHeaderReturningRow,
+  readHeaderAndRecordHit,
   removeHeader,
-  requireType,
+  requireKeyType,
 } from "./keys.ts";
 import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
-import { int64Text, parseInt64 } from "./numbers.ts";
-import { isLongName, shortenLongName } from "./rows.ts";
+import { formatInt64Ascii, parseInt64 } from "./numbers.ts";
+import { needsNameShortening, shortenLongName } from "./rows.ts";
 
 const LONG = 0x80;
 
@@ -45,9 +45,9 @@ const staysPresent: RowPrecondition = { holds: (row) => row !== undefined, mend:
 export type HashField = readonly [name: Key, value: Buffer];
 
 /** Implements HGET. */
-export function getField(
+export function getHashField(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, name }: { readonly key: Key; readonly name: Key },
 ): Buffer | undefined {
   const header = hashHeader(view, keys, key);
@@ -57,9 +57,9 @@ export function getField(
 }
 
 /** Implements HMGET. Returns one entry per name, which is undefined for a missing field. */
-export function getFields(
+export function getHashFields(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, names }: { readonly key: Key; readonly names: readonly Key[] },
 ): (Buffer | undefined)[] {
   if (hashHeader(view, keys, key) === undefined) return names.map(() => undefined);
@@ -71,9 +71,9 @@ export function getFields(
 }
 
 /** Returns up to `limit` fields, starting after the field `after` or at the beginning. */
-export function listFields(
+export function listHashFields(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   page: { readonly key: Key; readonly after?: Key; readonly limit?: number },
 ): HashField[] {
   const { key, after, limit = Number.POSITIVE_INFINITY } = page;
@@ -89,19 +89,19 @@ export function listFields(
 }
 
 /** Implements HLEN. */
-export function countFields(view: ReadView, keys: KeyContext, key: Key): number {
+export function countHashFields(view: ReadView, keys: KeyOperationContext, key: Key): number {
   const header = hashHeader(view, keys, key);
-  return header === undefined ? 0 : hashFieldCount(header);
+  return header === undefined ? 0 : hashFieldCountFromHeader(header);
 }
 
 /** Implements HSET. Returns the number of new fields. */
-export function setFields(
+export function setHashFields(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, fields }: { readonly key: Key; readonly fields: readonly (readonly [Key, Uint8Array])[] },
 ): number {
-  const before = findHeaderWithDependency(tx, keys, { key, restsOn: "type" });
-  requireType(before, keyTypes.hash);
+  const before = findHeaderWithConflictScope(tx, keys, { key, restsOn: "type" });
+  requireKeyType(before, keyTypeCodes.hash);
   const prefix = keys.space.hashFields(key);
   // For a new hash, detect repeated field names with a set, because there are no stored rows to
   // look up.
@@ -122,23 +122,23 @@ export function setFields(
 }
 
 /** Implements HSETNX. Returns whether the field was stored. */
-export function setFieldIfAbsent(
+export function setHashFieldIfAbsent(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, name, value }: { readonly key: Key; readonly name: Key; readonly value: Uint8Array },
 ): boolean {
   hashForWrite(tx, keys, key);
   if (tx.get(keys.space.hashFields(key) + shortenLongName(name)) !== undefined) return false;
-  setFields(tx, keys, { key, fields: [[name, value]] });
+  setHashFields(tx, keys, { key, fields: [[name, value]] });
   return true;
 }
 
 /**
  * Implements HDEL. Returns the number of deleted fields. Deleting the last field deletes the key.
  */
-export function deleteFields(
+export function deleteHashFields(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, names }: { readonly key: Key; readonly names: readonly Key[] },
 ): number {
   const before = hashForWrite(tx, keys, key);
@@ -153,7 +153,7 @@ export function deleteFields(
   }
   if (removed === 0) return 0;
   notifyKeyChanged(tx, keys, { event: "hdel", key });
-  if (hashFieldCount(before) === removed) {
+  if (hashFieldCountFromHeader(before) === removed) {
     removeHeader(tx, keys, { key, row: before });
     notifyKeyChanged(tx, keys, { event: "del", key });
   } else putCount(tx, keys, { key, before, added: -removed });
@@ -161,22 +161,22 @@ export function deleteFields(
 }
 
 /** Implements HINCRBY. Returns the new value. */
-export function incrementField(
+export function incrementHashField(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, name, by }: { readonly key: Key; readonly name: Key; readonly by: bigint },
 ): bigint {
   const field = fieldForWrite(tx, keys, { key, name });
   const value = parseInt64(field.value ?? zero, hashNotIntegerMessage) + by;
-  if (!isInt64(value)) throw new KeyError(incrementOverflowMessage);
-  storeIncrement(tx, keys, { field, value: int64Text(value), event: "hincrby" });
+  if (!isInt64(value)) throw new KeyCommandError(incrementOverflowMessage);
+  storeIncrement(tx, keys, { field, value: formatInt64Ascii(value), event: "hincrby" });
   return value;
 }
 
 /** Implements HINCRBYFLOAT. Returns the new value as stored. */
-export function incrementFieldFloat(
+export function incrementHashFieldFloat(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, name, by }: { readonly key: Key; readonly name: Key; readonly by: LongDouble },
 ): string {
   const field = fieldForWrite(tx, keys, { key, name });
@@ -195,7 +195,7 @@ interface FoundField {
 
 function fieldForWrite(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, name }: { readonly key: Key; readonly name: Key },
 ): FoundField {
   const header = hashForWrite(tx, keys, key);
@@ -206,7 +206,7 @@ function fieldForWrite(
 
 function storeIncrement(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   change: { readonly field: FoundField; readonly value: Uint8Array; readonly event: string },
 ): void {
   const { field, value, event } = change;
@@ -216,29 +216,33 @@ function storeIncrement(
   notifyKeyChanged(tx, keys, { event, key });
 }
 
-function hashHeader(view: ReadView, keys: KeyContext, key: Key): Uint8Array | undefined {
-  const row = readHeader(view, keys, key);
-  requireType(row, keyTypes.hash);
+function hashHeader(view: ReadView, keys: KeyOperationContext, key: Key): Uint8Array | undefined {
+  const row = readHeaderAndRecordHit(view, keys, key);
+  requireKeyType(row, keyTypeCodes.hash);
   return row;
 }
 
-function hashForWrite(tx: Transaction, keys: KeyContext, key: Key): Uint8Array | undefined {
+function hashForWrite(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  key: Key,
+): Uint8Array | undefined {
   const row = findHeaderForWrite(tx, keys, key);
-  requireType(row, keyTypes.hash);
+  requireKeyType(row, keyTypeCodes.hash);
   return row;
 }
 
 /** Writes the header when the count changed. */
 function putCount(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   change: { readonly key: Key; readonly before: Uint8Array | undefined; readonly added: number },
 ): void {
   const { key, before, added } = change;
   if (before !== undefined && added === 0) return;
-  const count = (before === undefined ? 0 : hashFieldCount(before)) + added;
-  const header = { key, type: keyTypes.hash, expiry: "keep", before, bodyBytes: 4 } as const;
-  const row = putHeaderRow(tx, keys, header);
+  const count = (before === undefined ? 0 : hashFieldCountFromHeader(before)) + added;
+  const header = { key, type: keyTypeCodes.hash, expiry: "keep", before, bodyBytes: 4 } as const;
+  const row = putHeaderReturningRow(tx, keys, header);
   row.writeUInt32LE(count, row.length - 4);
 }
 
@@ -248,7 +252,7 @@ function putCount(
  */
 function withFields(header: Uint8Array | undefined, added: number): Buffer {
   const copy = Buffer.from(must(header, "A hash that gets more fields is there"));
-  copy.writeUInt32LE(hashFieldCount(copy) + added, copy.length - 4);
+  copy.writeUInt32LE(hashFieldCountFromHeader(copy) + added, copy.length - 4);
   return copy;
 }
 
@@ -257,7 +261,7 @@ function putField(
   row: Key,
   { name, value }: { readonly name: Key; readonly value: Uint8Array },
 ): void {
-  if (!isLongName(name)) {
+  if (!needsNameShortening(name)) {
     const bytes = tx.reserve(row, 1 + value.length);
     bytes[0] = 0;
     bytes.set(value, 1);

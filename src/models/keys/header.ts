@@ -4,11 +4,11 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { decodeLatin1 } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
-import { isLongName } from "./rows.ts";
+import { needsNameShortening } from "./rows.ts";
 
-export const keyTypes = { string: 1, hash: 2, list: 3, set: 4, zset: 5, stream: 6 } as const;
-export type KeyTypeName = keyof typeof keyTypes;
-export type KeyType = (typeof keyTypes)[KeyTypeName];
+export const keyTypeCodes = { string: 1, hash: 2, list: 3, set: 4, zset: 5, stream: 6 } as const;
+export type KeyTypeName = keyof typeof keyTypeCodes;
+export type KeyType = (typeof keyTypeCodes)[KeyTypeName];
 
 const LONG = 0x80;
 const FIXED_BYTES = 7;
@@ -18,12 +18,12 @@ export const COLLECTION_ID_BYTES = 12;
 export const COLLECTION_HEADER_BYTES = COUNT_BYTES + COLLECTION_ID_BYTES;
 
 /** Returns the key's type from its header. */
-export function headerType(row: Uint8Array): KeyType {
+export function keyTypeFromHeader(row: Uint8Array): KeyType {
   return ((row[0] as number) & ~LONG) as KeyType;
 }
 
 /** Returns the key's expiry in Unix ms, or 0 if it has none. */
-export function headerExpiry(row: Uint8Array): number {
+export function expiryFromHeader(row: Uint8Array): number {
   const high = (row[5] as number) | ((row[6] as number) << 8);
   const low =
     ((row[1] as number) | ((row[2] as number) << 8) | ((row[3] as number) << 16)) +
@@ -38,28 +38,29 @@ export function headerBodyOffset(row: Uint8Array): number {
 }
 
 /** Returns a string's value as a view of its header row. */
-export function stringValue(row: Uint8Array): Buffer {
+export function stringValueFromHeader(row: Uint8Array): Buffer {
   return asBuffer(row).subarray(headerBodyOffset(row));
 }
 
 /** Returns the number of fields from a hash's header. */
-export function hashFieldCount(row: Uint8Array): number {
+export function hashFieldCountFromHeader(row: Uint8Array): number {
   return asBuffer(row).readUInt32LE(headerBodyOffset(row));
 }
 
-export function collectionCount(row: Uint8Array): number {
+export function elementCountFromHeader(row: Uint8Array): number {
   return asBuffer(row).readUIntLE(headerBodyOffset(row), COUNT_BYTES);
 }
 
-export function collectionId(row: Uint8Array): Key {
+export function collectionIdFromHeader(row: Uint8Array): Key {
   const at = headerBodyOffset(row) + COUNT_BYTES;
   return decodeLatin1(asBuffer(row), at, at + COLLECTION_ID_BYTES);
 }
 
 /**
- * Writes a collection's count and id. writeHeaderStart() must have been called on the row first.
+ * Writes a collection's count and id. writeCommonHeaderFields() must have been called on the row
+ * first.
  */
-export function writeCollectionBody(row: Buffer, count: number, id: Key): void {
+export function writeCollectionCountAndId(row: Buffer, count: number, id: Key): void {
   const at = row.writeUIntLE(count, headerBodyOffset(row), COUNT_BYTES);
   for (let i = 0; i < COLLECTION_ID_BYTES; i++) row[at + i] = id.charCodeAt(i);
 }
@@ -83,14 +84,18 @@ export interface KeyAndType {
 
 /** Returns the size of a header whose body has `bodyBytes` bytes. */
 export function headerSize(key: Key, bodyBytes: number): number {
-  return FIXED_BYTES + (isLongName(key) ? 4 + key.length : 0) + bodyBytes;
+  return FIXED_BYTES + (needsNameShortening(key) ? 4 + key.length : 0) + bodyBytes;
 }
 
 /**
  * Writes the type, expiry (Unix ms, or 0 for none) and any long name. Returns the body's offset.
  */
-export function writeHeaderStart(into: Buffer, { key, type }: KeyAndType, expiry: number): number {
-  const long = isLongName(key);
+export function writeCommonHeaderFields(
+  into: Buffer,
+  { key, type }: KeyAndType,
+  expiry: number,
+): number {
+  const long = needsNameShortening(key);
   into[0] = long ? type | LONG : type;
   into.writeUIntLE(expiry, 1, 6);
   if (!long) return FIXED_BYTES;

@@ -3,7 +3,7 @@
  */
 
 /** An error with a Redis message, whose first word is the error code. */
-export class KeyError extends Error {
+export class KeyCommandError extends Error {
   override readonly name = "KeyError";
 }
 
@@ -11,13 +11,13 @@ export class KeyError extends Error {
  * An error for exceeding a limit that is lower than Redis's, so that Redis would have accepted the
  * command.
  */
-export class KeyLimitError extends KeyError {}
+export class KeyCommandLimitError extends KeyCommandError {}
 
 /**
  * A WRONGTYPE error. It keeps the actual and expected types for the library's more detailed
  * message.
  */
-export class WrongTypeError extends KeyError {
+export class WrongTypeError extends KeyCommandError {
   readonly found: string;
   readonly expected: string;
 

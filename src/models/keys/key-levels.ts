@@ -5,7 +5,7 @@
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { headerExpiry, keyNameFromHeader } from "./header.ts";
+import { expiryFromHeader, keyNameFromHeader } from "./header.ts";
 import type { KeyTypeName } from "./header.ts";
 import { keyTypeInfoOfHeader } from "./key-types.ts";
 import type { Keyspace } from "./rows.ts";
@@ -30,7 +30,7 @@ export interface ListedKey {
   readonly expiresAt?: number;
 }
 
-export interface KeyPrefixScan {
+export interface KeyPrefixScanOptions {
   readonly space: Keyspace;
   /** The wall-clock time, which is used to skip expired keys. */
   readonly now: number;
@@ -59,9 +59,9 @@ export function scanCursorForPrefix(prefix: Key): Key {
  * Scans one bounded slice from the cursor `from`, calling `take` for each matching key in byte
  * order.
  */
-export function scanKeySlice(
+export function scanKeyBatchByPrefix(
   view: ReadView,
-  { space, now, prefix }: KeyPrefixScan,
+  { space, now, prefix }: KeyPrefixScanOptions,
   { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
 ): KeyScanProgress {
   const start = scanCursorForPrefix(prefix);
@@ -70,11 +70,11 @@ export function scanKeySlice(
   let scanned = 0;
   let bytes = 0;
   for (const [row, value] of begin < end ? view.range(begin, end) : []) {
-    const place = row.slice(space.headers.length);
-    if (scanned === SLICE_ROWS || bytes > SLICE_BYTES) return { scanned, next: place };
-    const listed = listedKey(place, value, now);
+    const rowKeySuffix = row.slice(space.headers.length);
+    if (scanned === SLICE_ROWS || bytes > SLICE_BYTES) return { scanned, next: rowKeySuffix };
+    const listed = listedKey(rowKeySuffix, value, now);
     const taking = listed?.key.startsWith(prefix) === true ? take(listed) : "taken";
-    if (taking === "stop") return { scanned, next: place };
+    if (taking === "stop") return { scanned, next: rowKeySuffix };
     scanned++;
     bytes += value.length;
     if (taking !== "taken") return { scanned, next: keyAfterPrefix(taking.level) };
@@ -97,9 +97,9 @@ export function prefixThroughSeparator(key: Key, prefix: Key, separator: Key): K
 /**
  * Returns the wanted key nearest to `prefix` in the given direction, scanning at most one slice.
  */
-export function findNearestKey(
+export function findKeyNearestToPrefix(
   view: ReadView,
-  { space, now, prefix }: KeyPrefixScan,
+  { space, now, prefix }: KeyPrefixScanOptions,
   { reverse, isWanted }: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
 ): Key | undefined {
   const at = space.headers + scanCursorForPrefix(prefix);
@@ -115,12 +115,12 @@ export function findNearestKey(
 }
 
 /** Describes a key for a listing. Returns undefined if the key has expired. */
-function listedKey(place: Key, row: Uint8Array, now: number): ListedKey | undefined {
-  const expiresAt = headerExpiry(row);
+function listedKey(rowKeySuffix: Key, row: Uint8Array, now: number): ListedKey | undefined {
+  const expiresAt = expiryFromHeader(row);
   if (expiresAt !== 0 && expiresAt <= now) return undefined;
   const { name, size } = keyTypeInfoOfHeader(row);
   return {
-    key: keyNameFromHeader(place, row),
+    key: keyNameFromHeader(rowKeySuffix, row),
     type: name,
     size: size(row),
     ...(expiresAt === 0 ? {} : { expiresAt }),

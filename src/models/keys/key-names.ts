@@ -33,8 +33,8 @@ export class AffectedKeyCollector implements WriteSink {
 
   deleteRange(start: Key, end: Key | undefined): void {
     if (start >= expiryPrefix || (end !== undefined && end <= headerRowPrefix)) return;
-    const isOfHash = start.startsWith(fieldRowPrefix) && start.length > NAMESPACE_END;
-    const hash = isOfHash ? hashOf(start) : undefined;
+    const isHashRange = start.startsWith(fieldRowPrefix) && start.length > NAMESPACE_END;
+    const hash = isHashRange ? hashOf(start) : undefined;
     if (hash !== undefined && end !== undefined && end <= hash.end) this.names?.add(hash.name);
     else this.names = undefined;
   }

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { must } from "../../base/assert.ts";
-import { readKeyForTransfer, replaceKey } from "./key-transfer.ts";
+import { readKeyForTransfer, replaceKeyFromTransfer } from "./key-transfer.ts";
 import { countKeys, countKeysWithExpiry } from "./keys.ts";
 import { expiryPrefixEnd } from "./rows.ts";
 
-test("replaceKey() restores a key with its expiry and count, without notifications", async (t) => {
+test("replaceKeyFromTransfer() restores a key with its expiry and count, without notifications", async (t) => {
   const { engine: from } = await memoryEngine();
   const { engine: to } = await memoryEngine();
   t.after(() => Promise.all([from.close(), to.close()]));
@@ -25,12 +25,12 @@ test("replaceKey() restores a key with its expiry and count, without notificatio
     1,
   );
   const copy = readKeyForTransfer(source.view(), space, { key, header });
-  target.write((tx) => replaceKey(tx, target.keys(), { key, copy }));
+  target.write((tx) => replaceKeyFromTransfer(tx, target.keys(), { key, copy }));
   assert.deepEqual(await to.keys.hash.getAll(key), await from.keys.hash.getAll(key));
   assert.deepEqual(
     [countKeys(target.view(), space), countKeysWithExpiry(target.view(), space)],
     [1, 1],
   );
-  target.write((tx) => replaceKey(tx, target.keys(), { key, copy: undefined }));
+  target.write((tx) => replaceKeyFromTransfer(tx, target.keys(), { key, copy: undefined }));
   assert.deepEqual([...target.view().range(space.headers, expiryPrefixEnd)], []);
 });

@@ -6,10 +6,10 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { headerBodyOffset, headerExpiry, headerType } from "./header.ts";
+import { headerBodyOffset, expiryFromHeader, keyTypeFromHeader } from "./header.ts";
 import { elementsPrefix } from "./key-types.ts";
-import { putHeader, removeKey } from "./keys.ts";
-import type { KeyContext, KeyWatcher } from "./keys.ts";
+import { putHeaderReturningBody, removeKey } from "./keys.ts";
+import type { KeyOperationContext, KeyWatcher } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 
 /** An element row: the part of its row key after elementsPrefix(), and its value. */
@@ -51,9 +51,9 @@ export function readElementRows(
 }
 
 /** Replaces the key with `copy`, or deletes the key if `copy` is undefined. */
-export function replaceKey(
+export function replaceKeyFromTransfer(
   tx: Transaction,
-  { space, now, watcher }: KeyContext,
+  { space, now, watcher }: KeyOperationContext,
   { key, copy }: { readonly key: Key; readonly copy: KeyTransferData | undefined },
 ): void {
   const keys = { space, now, watcher: withoutNotifications(watcher) };
@@ -62,9 +62,9 @@ export function replaceKey(
   if (copy === undefined) return;
   const { header, fields } = copy;
   const body = header.subarray(headerBodyOffset(header));
-  const expiry = headerExpiry(header) || "none";
-  const about = { type: headerType(header), expiry, bodyBytes: body.length } as const;
-  putHeader(tx, keys, { key, ...about, before: undefined }).set(body);
+  const expiry = expiryFromHeader(header) || "none";
+  const about = { type: keyTypeFromHeader(header), expiry, bodyBytes: body.length } as const;
+  putHeaderReturningBody(tx, keys, { key, ...about, before: undefined }).set(body);
   const prefix = elementsPrefix(space, key, header);
   if (prefix === undefined) return;
   for (const [tail, value] of fields) tx.put(prefix + tail, value);

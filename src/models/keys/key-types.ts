@@ -6,11 +6,11 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import {
   headerBodyOffset,
-  collectionCount,
-  collectionId,
-  hashFieldCount,
-  headerType,
-  keyTypes,
+  elementCountFromHeader,
+  collectionIdFromHeader,
+  hashFieldCountFromHeader,
+  keyTypeFromHeader,
+  keyTypeCodes,
 } from "./header.ts";
 import type { KeyTypeName } from "./header.ts";
 import type { Keyspace } from "./rows.ts";
@@ -35,7 +35,7 @@ export interface KeyTypeInfo {
   readonly mayBeEmpty?: true;
 }
 
-const collection = { rowsBy: "id", size: collectionCount } as const;
+const collection = { rowsBy: "id", size: elementCountFromHeader } as const;
 
 const table: { readonly [Name in KeyTypeName]: KeyTypeInfo & { readonly name: Name } } = {
   string: {
@@ -48,7 +48,7 @@ const table: { readonly [Name in KeyTypeName]: KeyTypeInfo & { readonly name: Na
   hash: {
     name: "hash",
     rowsBy: "name",
-    size: hashFieldCount,
+    size: hashFieldCountFromHeader,
     events: "hset hdel hincrby hincrbyfloat",
   },
   list: {
@@ -87,7 +87,7 @@ export const keyTypeNames = Object.values(table).map(({ name }) => name);
 const byNumber: KeyTypeInfo[] = [];
 const byEvent = new Map<string, KeyTypeName>();
 for (const row of Object.values(table)) {
-  byNumber[keyTypes[row.name]] = row;
+  byNumber[keyTypeCodes[row.name]] = row;
   for (const event of row.events.split(/\s+/)) byEvent.set(event, row.name);
 }
 
@@ -98,7 +98,7 @@ export function keyTypeInfo(type: number): KeyTypeInfo {
 }
 
 export function keyTypeInfoOfHeader(header: Uint8Array): KeyTypeInfo {
-  return keyTypeInfo(headerType(header));
+  return keyTypeInfo(keyTypeFromHeader(header));
 }
 
 /**
@@ -112,5 +112,7 @@ export function keyTypeOfNotification(event: string): KeyTypeName | undefined {
 export function elementsPrefix(space: Keyspace, key: Key, header: Uint8Array): Key | undefined {
   const { rowsBy } = keyTypeInfoOfHeader(header);
   if (rowsBy === undefined) return undefined;
-  return rowsBy === "name" ? space.hashFields(key) : space.elements + collectionId(header);
+  return rowsBy === "name"
+    ? space.hashFields(key)
+    : space.elements + collectionIdFromHeader(header);
 }

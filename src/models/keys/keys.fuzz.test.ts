@@ -12,15 +12,15 @@ import { encodeKeyBytes } from "../../base/key.ts";
 import {
   copyKey,
   deleteKey,
-  expireKey,
+  setKeyExpiry,
   expiryOfKey,
   listKeys,
-  removeAllKeys,
+  removeKeysInNamespace,
   renameKey,
   typeOfKey,
 } from "./generic.ts";
-import { deleteFields, listFields, setFields } from "./hashes.ts";
-import { headerExpiry, keyNameFromHeader, headerType, keyTypes } from "./header.ts";
+import { deleteHashFields, listHashFields, setHashFields } from "./hashes.ts";
+import { expiryFromHeader, keyNameFromHeader, keyTypeFromHeader, keyTypeCodes } from "./header.ts";
 import { countKeys } from "./keys.ts";
 import { appendString, getString, setStringWithOptions } from "./strings.ts";
 
@@ -61,7 +61,9 @@ class Pair {
     if (typeof known?.content === "string") return;
     if (known === undefined) this.#model.set(key, { content: new Map([[name, value]]), expiry: 0 });
     else (known.content as Map<string, string>).set(name, value);
-    this.real.run((tx, keys) => setFields(tx, keys, { key, fields: [[name, Buffer.from(value)]] }));
+    this.real.run((tx, keys) =>
+      setHashFields(tx, keys, { key, fields: [[name, Buffer.from(value)]] }),
+    );
   }
 
   deleteField(key: string, name: string): void {
@@ -70,7 +72,7 @@ class Pair {
     const removed = known?.content.delete(name) === true ? 1 : 0;
     if (known !== undefined && known.content.size === 0) this.#model.delete(key);
     assert.equal(
-      this.real.run((tx, keys) => deleteFields(tx, keys, { key, names: [name] })),
+      this.real.run((tx, keys) => deleteHashFields(tx, keys, { key, names: [name] })),
       removed,
     );
   }
@@ -81,7 +83,7 @@ class Pair {
     if (life <= 0) this.#model.delete(key);
     const change = { key, expiresAt: this.#now + life, condition: {} };
     assert.equal(
-      this.real.run((tx, keys) => expireKey(tx, keys, change)),
+      this.real.run((tx, keys) => setKeyExpiry(tx, keys, change)),
       known !== undefined,
     );
   }
@@ -114,7 +116,7 @@ class Pair {
 
   flush(): void {
     this.#model.clear();
-    this.real.run((tx, keys) => removeAllKeys(tx, keys.space));
+    this.real.run((tx, keys) => removeKeysInNamespace(tx, keys.space));
   }
 
   check(): void {
@@ -131,7 +133,7 @@ class Pair {
       else if (typeof known.content === "string") {
         assert.equal(getString(shard.tip, keys, key)?.toString(), known.content);
       } else {
-        const fields = listFields(shard.tip, keys, { key });
+        const fields = listHashFields(shard.tip, keys, { key });
         const shown = fields.map(([name, value]) => [name, value.toString()]);
         assert.deepEqual(new Map(shown as [string, string][]), known.content);
       }
@@ -153,9 +155,9 @@ class Pair {
       const tail = row.slice(space.headers.length);
       const key = keyNameFromHeader(tail, value);
       assert.ok(names.includes(key));
-      const expiry = headerExpiry(value);
+      const expiry = expiryFromHeader(value);
       if (expiry !== 0) assert.ok(tip.get(space.expiry(key, expiry)) !== undefined);
-      if (headerType(value) === keyTypes.hash) fieldPrefixes.add(encodeKeyBytes(tail));
+      if (keyTypeFromHeader(value) === keyTypeCodes.hash) fieldPrefixes.add(encodeKeyBytes(tail));
     }
     assert.equal(countKeys(tip, space), headers);
     for (const [row] of tip.range(space.fields, space.fieldsEnd)) {

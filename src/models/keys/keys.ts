@@ -11,7 +11,12 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import type { RowPrecondition, ConflictCheckedView, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { resetDamagedKey } from "./damaged-key.ts";
-import { headerExpiry, headerSize, headerType, writeHeaderStart } from "./header.ts";
+import {
+  expiryFromHeader,
+  headerSize,
+  keyTypeFromHeader,
+  writeCommonHeaderFields,
+} from "./header.ts";
 import type { KeyAndType, KeyType } from "./header.ts";
 import { WrongTypeError } from "./key-error.ts";
 import { elementsPrefix, keyTypeInfo, keyTypeInfoOfHeader } from "./key-types.ts";
@@ -28,7 +33,7 @@ export interface KeyChange {
   readonly event: string;
   readonly key: Key;
   /** The context of the operation that made the change, which identifies the client. */
-  readonly by: KeyContext;
+  readonly by: KeyOperationContext;
 }
 
 /** How many reads found their key, and how many did not. */
@@ -60,7 +65,7 @@ export interface KeyWatcher {
 /**
  * The namespace, current time and watcher for an operation. The object may be reused afterwards.
  */
-export interface KeyContext {
+export interface KeyOperationContext {
   readonly space: Keyspace;
   /** Wall clock, Unix ms. */
   readonly now: number;
@@ -70,7 +75,7 @@ export interface KeyContext {
 /** Reports what happened to a key, once it is durable. */
 export function notifyKeyChanged(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { event, key }: { readonly event: string; readonly key: Key },
 ): void {
   const { watcher } = keys;
@@ -81,9 +86,9 @@ export function notifyKeyChanged(
 }
 
 /** Returns the key's header if it exists and has not expired. */
-export function findHeader(
+export function findLiveKeyHeader(
   view: ConflictCheckedView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   key: Key,
 ): Uint8Array | undefined {
   const header = keys.space.header(key);
@@ -93,19 +98,19 @@ export function findHeader(
   return undefined;
 }
 
-/** Works like findHeader(), and also counts the read as a hit or a miss. */
-export function readHeader(
+/** Works like findLiveKeyHeader(), and also counts the read as a hit or a miss. */
+export function readHeaderAndRecordHit(
   view: ConflictCheckedView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   key: Key,
 ): Uint8Array | undefined {
-  const row = findHeader(view, keys, key);
+  const row = findLiveKeyHeader(view, keys, key);
   recordHitOrMiss(keys, row);
   return row;
 }
 
 export function recordHitOrMiss(
-  { watcher: { reads } }: KeyContext,
+  { watcher: { reads } }: KeyOperationContext,
   row: Uint8Array | undefined,
 ): void {
   if (row === undefined) reads.misses++;
@@ -121,7 +126,7 @@ export function recordHitOrMiss(
  *   presence   the key's existence; the write replaces or removes the header
  *   nothing    no part; the write replaces the header unconditionally
  */
-export type WriteDependency = "key" | "type" | "presence" | "nothing";
+export type KeyConflictScope = "key" | "type" | "presence" | "nothing";
 
 /**
  * Returns the key's header for a write, or undefined if it is missing. An expired key is removed
@@ -129,20 +134,20 @@ export type WriteDependency = "key" | "type" | "presence" | "nothing";
  */
 export function findHeaderForWrite(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   key: Key,
 ): Uint8Array | undefined {
-  return findHeaderWithDependency(tx, keys, { key, restsOn: "key" });
+  return findHeaderWithConflictScope(tx, keys, { key, restsOn: "key" });
 }
 
 /**
  * Works like findHeaderForWrite(), but conflicts only with changes to the state that `restsOn`
  * names.
  */
-export function findHeaderWithDependency(
+export function findHeaderWithConflictScope(
   tx: Transaction,
-  keys: KeyContext,
-  change: { readonly key: Key; readonly restsOn: WriteDependency },
+  keys: KeyOperationContext,
+  change: { readonly key: Key; readonly restsOn: KeyConflictScope },
 ): Uint8Array | undefined {
   const { key } = change;
   let { restsOn } = change;
@@ -159,7 +164,7 @@ export function findHeaderWithDependency(
   const row = found;
   const isFound = row !== undefined && isLive(row, keys.now);
   if (isFound && restsOn === "type") {
-    tx.assume?.(header, typeStays(headerType(row), keys.now));
+    tx.assume?.(header, typeStays(keyTypeFromHeader(row), keys.now));
   } else if (restsOn === "nothing" || (row !== undefined && !(isFound && restsOn === "key"))) {
     tx.assume?.(header, replacing(keys, { key, seen: row, restsOn }));
   } else {
@@ -175,7 +180,7 @@ export function findHeaderWithDependency(
 
 function isLive(row: Uint8Array | undefined, now: number): boolean {
   if (row === undefined) return false;
-  const expiry = headerExpiry(row);
+  const expiry = expiryFromHeader(row);
   return expiry === 0 || expiry > now;
 }
 
@@ -185,7 +190,7 @@ function stays(wasThere: boolean, now: number): RowPrecondition["holds"] {
 
 function typeStays(type: KeyType, now: number): RowPrecondition {
   return {
-    holds: (row) => row !== undefined && isLive(row, now) && headerType(row) === type,
+    holds: (row) => row !== undefined && isLive(row, now) && keyTypeFromHeader(row) === type,
     // No rows need adjusting at commit. The empty callback still signals that a write depends on
     // the header.
     mend: () => {},
@@ -197,16 +202,16 @@ function typeStays(type: KeyType, now: number): RowPrecondition {
  * then.
  */
 function replacing(
-  { space, now, watcher }: KeyContext,
+  { space, now, watcher }: KeyOperationContext,
   write: {
     readonly key: Key;
     readonly seen: Uint8Array | undefined;
-    readonly restsOn: WriteDependency;
+    readonly restsOn: KeyConflictScope;
   },
 ): RowPrecondition {
   const { key, seen, restsOn } = write;
   const was = countOf(seen);
-  const expiryWas = seen === undefined ? 0 : headerExpiry(seen);
+  const expiryWas = seen === undefined ? 0 : expiryFromHeader(seen);
   const prefixOf = (row: Uint8Array | undefined) => row && elementsPrefix(space, key, row);
   const removed = prefixOf(seen);
   // For a collection, also require an unchanged id at commit. The write deletes the rows under that
@@ -222,7 +227,7 @@ function replacing(
       const is = countOf(row);
       const delta = { keys: was.keys - is.keys, timed: was.timed - is.timed };
       if (delta.keys !== 0 || delta.timed !== 0) addToKeyCounts(tx, space, delta);
-      const expiryIs = row === undefined ? 0 : headerExpiry(row);
+      const expiryIs = row === undefined ? 0 : expiryFromHeader(row);
       if (expiryIs !== expiryWas) {
         if (expiryIs !== 0) tx.delete(space.expiry(key, expiryIs));
         if (expiryWas !== 0) putExpiryRow(tx, { space, now, watcher }, { key, expiry: expiryWas });
@@ -236,12 +241,12 @@ function replacing(
 /** Returns a header's contribution to the key counts. */
 function countOf(row: Uint8Array | undefined): { readonly keys: number; readonly timed: number } {
   if (row === undefined) return { keys: 0, timed: 0 };
-  return { keys: 1, timed: headerExpiry(row) === 0 ? 0 : 1 };
+  return { keys: 1, timed: expiryFromHeader(row) === 0 ? 0 : 1 };
 }
 
 /** Throws WRONGTYPE unless the row, if there is one, is of the type. */
-export function requireType(row: Uint8Array | undefined, type: KeyType): void {
-  if (row === undefined || headerType(row) === type) return;
+export function requireKeyType(row: Uint8Array | undefined, type: KeyType): void {
+  if (row === undefined || keyTypeFromHeader(row) === type) return;
   throw new WrongTypeError(keyTypeInfoOfHeader(row).name, keyTypeInfo(type).name);
 }
 
@@ -250,17 +255,17 @@ export function requireType(row: Uint8Array | undefined, type: KeyType): void {
  * for speed: V8 in Node 20 keeps changing the layout of objects whose field has held a small
  * integer and then a large one.
  */
-export type NewExpiry = number | "none" | "keep";
+export type ExpiryUpdate = number | "none" | "keep";
 
-/** Resolves a `NewExpiry` to Unix ms, or to 0 for no expiry. */
-export function expiryTimeOf(expiry: NewExpiry, before: Uint8Array | undefined): number {
+/** Resolves a `ExpiryUpdate` to Unix ms, or to 0 for no expiry. */
+export function resolveExpiryUpdate(expiry: ExpiryUpdate, before: Uint8Array | undefined): number {
   if (typeof expiry === "number") return expiry;
-  return expiry === "none" || before === undefined ? 0 : headerExpiry(before);
+  return expiry === "none" || before === undefined ? 0 : expiryFromHeader(before);
 }
 
 /** Describes a header to write. */
-export interface NewHeader extends KeyAndType {
-  readonly expiry: NewExpiry;
+export interface KeyHeaderToWrite extends KeyAndType {
+  readonly expiry: ExpiryUpdate;
   /** The header being replaced, or undefined for a new key. */
   readonly before: Uint8Array | undefined;
   readonly bodyBytes: number;
@@ -270,16 +275,27 @@ export interface NewHeader extends KeyAndType {
  * Stores a header, updates the expiry row and key count, and returns the body for the caller to
  * fill. If it replaces a hash, the caller must already have deleted the fields.
  */
-export function putHeader(tx: Transaction, keys: KeyContext, header: NewHeader): Buffer {
-  const row = putHeaderRow(tx, keys, header);
+export function putHeaderReturningBody(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  header: KeyHeaderToWrite,
+): Buffer {
+  const row = putHeaderReturningRow(tx, keys, header);
   return row.subarray(row.length - header.bodyBytes);
 }
 
-/** Works like putHeader(), but returns the whole row. Its last `bodyBytes` bytes are the body. */
-export function putHeaderRow(tx: Transaction, keys: KeyContext, header: NewHeader): Buffer {
+/**
+ * Works like putHeaderReturningBody(), but returns the whole row. Its last `bodyBytes` bytes are
+ * the body.
+ */
+export function putHeaderReturningRow(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  header: KeyHeaderToWrite,
+): Buffer {
   const { key, before } = header;
-  const expiry = expiryTimeOf(header.expiry, before);
-  const expiryBefore = before === undefined ? 0 : headerExpiry(before);
+  const expiry = resolveExpiryUpdate(header.expiry, before);
+  const expiryBefore = before === undefined ? 0 : expiryFromHeader(before);
   if (expiryBefore !== expiry) {
     if (expiryBefore !== 0) tx.delete(keys.space.expiry(key, expiryBefore));
     if (expiry !== 0) putExpiryRow(tx, keys, { key, expiry });
@@ -290,18 +306,18 @@ export function putHeaderRow(tx: Transaction, keys: KeyContext, header: NewHeade
     notifyKeyChanged(tx, keys, { event: "new", key });
   } else if (timed !== 0) addToKeyCounts(tx, keys.space, { keys: 0, timed });
   const row = tx.reserve(keys.space.header(key), headerSize(key, header.bodyBytes));
-  writeHeaderStart(row, header, expiry);
+  writeCommonHeaderFields(row, header, expiry);
   return row;
 }
 
 /** Changes a key's expiry and keeps its value. An expiry of 0 means none. */
 export function putExpiry(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   change: { readonly key: Key; readonly row: Uint8Array; readonly expiry: number },
 ): void {
   const { key, row, expiry } = change;
-  const before = headerExpiry(row);
+  const before = expiryFromHeader(row);
   if (before === expiry) return;
   if (before !== 0) tx.delete(keys.space.expiry(key, before));
   if (expiry !== 0) putExpiryRow(tx, keys, { key, expiry });
@@ -314,7 +330,7 @@ export function putExpiry(
 
 function putExpiryRow(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, expiry }: { readonly key: Key; readonly expiry: number },
 ): void {
   tx.put(keys.space.expiry(key, expiry), noBytes);
@@ -329,7 +345,7 @@ function putExpiryRow(
 /** Removes a key with everything that belongs to it. */
 export function removeKey(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, row }: { readonly key: Key; readonly row: Uint8Array },
 ): void {
   removeHeader(tx, keys, { key, row });
@@ -339,11 +355,11 @@ export function removeKey(
 /** Removes a key, but not the rows of its elements. */
 export function removeHeader(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, row }: { readonly key: Key; readonly row: Uint8Array },
 ): void {
   tx.delete(keys.space.header(key));
-  const expiry = headerExpiry(row);
+  const expiry = expiryFromHeader(row);
   if (expiry !== 0) tx.delete(keys.space.expiry(key, expiry));
   addToKeyCounts(tx, keys.space, { keys: -1, timed: expiry === 0 ? 0 : -1 });
 }
@@ -351,7 +367,7 @@ export function removeHeader(
 /** Removes a key's element rows, but not its header. */
 export function removeElementRows(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, row }: { readonly key: Key; readonly row: Uint8Array },
 ): void {
   const prefix = elementsPrefix(keys.space, key, row);

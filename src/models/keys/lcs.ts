@@ -10,7 +10,7 @@ export interface LcsTable {
 }
 
 /** Fills the table: time and memory are the product of the lengths. */
-export function lcsTable(first: Uint8Array, second: Uint8Array): LcsTable {
+export function buildLcsTable(first: Uint8Array, second: Uint8Array): LcsTable {
   const width = second.length + 1;
   const lengths = new Uint32Array((first.length + 1) * width);
   for (let i = 1; i <= first.length; i++) {
@@ -32,7 +32,7 @@ export interface LcsMatch {
 }
 
 /** Returns the runs of the subsequence, the last one first. */
-export function findMatches({ first, second, lengths }: LcsTable): LcsMatch[] {
+export function findLcsMatches({ first, second, lengths }: LcsTable): LcsMatch[] {
   const width = second.length + 1;
   const matches: LcsMatch[] = [];
   let run: { first: number; second: number; length: number } | undefined;
@@ -61,7 +61,7 @@ export function findMatches({ first, second, lengths }: LcsTable): LcsMatch[] {
 }
 
 /** Returns the bytes of the longest common subsequence. */
-export function subsequence(table: LcsTable): Buffer {
-  const parts = findMatches(table).toReversed();
+export function longestCommonSubsequence(table: LcsTable): Buffer {
+  const parts = findLcsMatches(table).toReversed();
   return Buffer.concat(parts.map((run) => table.first.subarray(run.first, run.first + run.length)));
 }

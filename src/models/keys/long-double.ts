@@ -5,7 +5,7 @@
  *
  * INCRBYFLOAT and HINCRBYFLOAT read decimal text, add, and write up to 17 decimals.
  */
-import { KeyError, nonFiniteResultMessage, notFloatMessage } from "./key-error.ts";
+import { KeyCommandError, nonFiniteResultMessage, notFloatMessage } from "./key-error.ts";
 
 /** mantissa × 2^exponent; a mantissa of at most 64 bits. */
 export interface LongDouble {
@@ -23,13 +23,14 @@ const DECIMALS = 17;
 const TEXT_BYTES_MAX = 5 * 1024;
 
 /**
- * Parses a number, returning "infinite" for text like "-inf". Throws a KeyError for invalid text.
+ * Parses a number, returning "infinite" for text like "-inf". Throws a KeyCommandError for invalid
+ * text.
  */
 export function parseLongDouble(
   text: Uint8Array,
   error: string = notFloatMessage,
 ): LongDouble | "infinite" {
-  if (text.length > TEXT_BYTES_MAX) throw new KeyError(error);
+  if (text.length > TEXT_BYTES_MAX) throw new KeyCommandError(error);
   const word = Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString("latin1");
   if (/^[+-]?inf(?:inity)?$/i.test(word)) return "infinite";
   const sign = word.startsWith("-") ? -1n : 1n;
@@ -37,26 +38,26 @@ export function parseLongDouble(
   if (hex !== null) return hexadecimal(hex, sign, error);
   const match = /^[+-]?(\d*)\.?(\d*)(?:e([+-]?\d{1,9}))?$/i.exec(word);
   const [, whole = "", fraction = "", exponent = "0"] = match ?? [];
-  if (match === null || whole + fraction === "") throw new KeyError(error);
+  if (match === null || whole + fraction === "") throw new KeyCommandError(error);
   const digits = sign * BigInt(whole + fraction);
   const power = Number(exponent) - fraction.length;
   if (digits === 0n) return { mantissa: 0n, exponent: 0 };
-  if (Math.abs(power) > DECIMAL_EXPONENT_MAX + fraction.length) throw new KeyError(error);
+  if (Math.abs(power) > DECIMAL_EXPONENT_MAX + fraction.length) throw new KeyCommandError(error);
   const scale = 10n ** BigInt(Math.abs(power));
   const value = power >= 0 ? rounded(digits * scale, 1n) : rounded(digits, scale);
-  if (isInfinite(value)) throw new KeyError(error);
+  if (isInfinite(value)) throw new KeyCommandError(error);
   return value;
 }
 
 /** Converts a hexadecimal floating-point literal, such as 0x1.8p3. */
 function hexadecimal(match: RegExpExecArray, sign: bigint, error: string): LongDouble {
   const [, whole = "", fraction = "", power = "0"] = match;
-  if (whole + fraction === "") throw new KeyError(error);
+  if (whole + fraction === "") throw new KeyCommandError(error);
   const { mantissa, exponent } = rounded(sign * BigInt(`0x${whole}${fraction}`), 1n);
   if (mantissa === 0n) return { mantissa, exponent: 0 };
   const value = { mantissa, exponent: exponent + Number(power) - 4 * fraction.length };
   const isTooSmall = bitLength(mantissa) + value.exponent < -EXPONENT_END;
-  if (isInfinite(value) || isTooSmall) throw new KeyError(error);
+  if (isInfinite(value) || isTooSmall) throw new KeyCommandError(error);
   return value;
 }
 
@@ -88,7 +89,7 @@ export function formatLongDoubleSum(
   b: LongDouble | "infinite",
 ): string {
   const sum = a === "infinite" || b === "infinite" ? undefined : addLongDoubles(a, b);
-  if (sum === undefined) throw new KeyError(nonFiniteResultMessage);
+  if (sum === undefined) throw new KeyCommandError(nonFiniteResultMessage);
   return formatLongDouble(sum);
 }
 

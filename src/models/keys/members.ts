@@ -21,7 +21,7 @@ export function memberKeySuffix(member: Key): Key {
   return member.slice(0, LONG_MEMBER_BYTES_MIN) + sha256(member);
 }
 
-export function memberRowValue(member: Key): Uint8Array {
+export function encodeMemberRowValue(member: Key): Uint8Array {
   return member.length < LONG_MEMBER_BYTES_MIN ? noBytes : keyToBytes(member);
 }
 
@@ -29,7 +29,7 @@ export function decodeMember(tail: Key, value: Uint8Array): Key {
   return value.length === 0 ? tail : keyFromBytes(value);
 }
 
-export interface SampleSource<T> {
+export interface RandomSampleSource<T> {
   /** The number of items, which must be at least 1. */
   readonly size: number;
   readonly all: () => Iterable<T>;
@@ -41,7 +41,7 @@ export interface SampleSource<T> {
  * Returns up to `count` distinct random items. A negative count returns -count items, which may
  * repeat.
  */
-export function randomSample<T>(from: SampleSource<T>, count: number, random: Random): T[] {
+export function randomSample<T>(from: RandomSampleSource<T>, count: number, random: Random): T[] {
   const wanted = count < 0 ? -count : Math.min(count, from.size);
   const counted =
     (limit = new ResultSizeLimiter()) =>

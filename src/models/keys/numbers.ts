@@ -3,7 +3,7 @@
  * numbers are in long-double.ts.
  */
 import { isInt64 } from "../../base/bigints.ts";
-import { KeyError, notIntegerMessage } from "./key-error.ts";
+import { KeyCommandError, notIntegerMessage } from "./key-error.ts";
 
 /** Returns whether the text is a 64-bit integer in canonical form. */
 export function isInt64Text(text: Uint8Array): boolean {
@@ -13,7 +13,7 @@ export function isInt64Text(text: Uint8Array): boolean {
 }
 
 /** Formats an integer as ASCII digits. */
-export function int64Text(value: bigint): Uint8Array {
+export function formatInt64Ascii(value: bigint): Uint8Array {
   const number = Number(value);
   const text = Number.isSafeInteger(number) ? String(number) : value.toString();
   const bytes = new Uint8Array(text.length);
@@ -22,32 +22,33 @@ export function int64Text(value: bigint): Uint8Array {
 }
 
 /**
- * Parses a canonical integer (no spaces, plus sign or leading zeros). Throws a KeyError otherwise.
+ * Parses a canonical integer (no spaces, plus sign or leading zeros). Throws a KeyCommandError
+ * otherwise.
  */
 export function parseInt64(text: Uint8Array, error: string = notIntegerMessage): bigint {
   const length = text.length;
-  if (length === 0 || length > 20) throw new KeyError(error);
+  if (length === 0 || length > 20) throw new KeyCommandError(error);
   let at = 0;
   const negative = text[0] === 0x2d;
   if (negative) at = 1;
   const first = text[at];
-  if (first === undefined || first < 0x30 || first > 0x39) throw new KeyError(error);
-  if (first === 0x30 && (length > at + 1 || negative)) throw new KeyError(error);
+  if (first === undefined || first < 0x30 || first > 0x39) throw new KeyCommandError(error);
+  if (first === 0x30 && (length > at + 1 || negative)) throw new KeyCommandError(error);
   // Use plain numbers for up to 15 digits, which are exact in a double.
   if (length - at <= 15) {
     let value = 0;
     for (; at < length; at++) {
       const digit = (text[at] as number) - 0x30;
-      if (digit < 0 || digit > 9) throw new KeyError(error);
+      if (digit < 0 || digit > 9) throw new KeyCommandError(error);
       value = value * 10 + digit;
     }
     return BigInt(negative ? -value : value);
   }
   for (let k = at; k < length; k++) {
     const code = text[k] as number;
-    if (code < 0x30 || code > 0x39) throw new KeyError(error);
+    if (code < 0x30 || code > 0x39) throw new KeyCommandError(error);
   }
   const value = BigInt(Buffer.from(text).toString("latin1"));
-  if (!isInt64(value)) throw new KeyError(error);
+  if (!isInt64(value)) throw new KeyCommandError(error);
   return value;
 }

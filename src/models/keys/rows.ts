@@ -44,7 +44,7 @@ export const expiryPrefix: Key = kind(3);
 export const expiryPrefixEnd: Key = kind(4);
 export const elementRowPrefix: Key = kind(4);
 /** The row key prefix of each kind of row. */
-export const rowKinds = {
+export const rowPrefixByKind = {
   count: keyCountPrefix,
   header: headerRowPrefix,
   field: fieldRowPrefix,
@@ -52,8 +52,8 @@ export const rowKinds = {
   element: elementRowPrefix,
 } as const;
 /** The prefix of all rows of the keys model. */
-export const keysPrefix: Key = "K";
-export const keysPrefixEnd = keyAfterPrefix(keysPrefix);
+export const keysModelPrefix: Key = "K";
+export const keysModelPrefixEnd = keyAfterPrefix(keysModelPrefix);
 
 /**
  * The length to which long key and field names are shortened in row keys. Shorter names are
@@ -124,7 +124,7 @@ export class Keyspace {
 }
 
 /** Decodes the row key of an expiry row. `tail` is the key's name, shortened if it is long. */
-export function readExpiryKey(row: Key): { at: number; namespaceId: number; tail: Key } {
+export function decodeExpiryRowKey(row: Key): { at: number; namespaceId: number; tail: Key } {
   return { at: readKeyU48(row, 2), namespaceId: readKeyU32(row, 8), tail: row.slice(12) };
 }
 
@@ -138,6 +138,6 @@ export function shortenLongName(text: Key): Key {
 }
 
 /** Returns whether a key or field name must be shortened in row keys. */
-export function isLongName(text: Key): boolean {
+export function needsNameShortening(text: Key): boolean {
   return text.length >= SHORTENED_NAME_BYTES;
 }

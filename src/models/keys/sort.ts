@@ -4,18 +4,18 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { Collection } from "./collection.ts";
+import { CollectionKeyHandle } from "./collection.ts";
 import { deleteKey } from "./generic.ts";
-import { getField } from "./hashes.ts";
-import { headerType, keyTypes } from "./header.ts";
-import { KeyError } from "./key-error.ts";
-import { findHeader } from "./keys.ts";
-import type { KeyContext } from "./keys.ts";
+import { getHashField } from "./hashes.ts";
+import { keyTypeFromHeader, keyTypeCodes } from "./header.ts";
+import { KeyCommandError } from "./key-error.ts";
+import { findLiveKeyHeader } from "./keys.ts";
+import type { KeyOperationContext } from "./keys.ts";
 import { List } from "./lists/list.ts";
 import { ResultSizeLimiter } from "./result-limit.ts";
-import { listMembers, readSet } from "./sets/sets.ts";
+import { collectMembersWithinLimit, readSet } from "./sets/sets.ts";
 import { parseScore } from "./sorted/scores.ts";
-import { allSortKeys } from "./sorted/sorted-set.ts";
+import { fullSortKeyRange } from "./sorted/sorted-set.ts";
 import { readSortedSet } from "./sorted/sorted-sets.ts";
 import { getStrings } from "./strings.ts";
 
@@ -37,7 +37,11 @@ export interface SortRequest {
 
 type Found = Key | undefined;
 
-export function sortElements(view: ReadView, keys: KeyContext, request: SortRequest): Found[] {
+export function sortElements(
+  view: ReadView,
+  keys: KeyOperationContext,
+  request: SortRequest,
+): Found[] {
   const { by = "#", offset, count, get } = request;
   const isSorted = request.by?.includes("*") ?? true;
   const elements = elementsOf(view, keys, request);
@@ -64,13 +68,16 @@ export function sortElements(view: ReadView, keys: KeyContext, request: SortRequ
  */
 export function sortAndStore(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { request, key }: { readonly request: SortRequest; readonly key: Key },
 ): number {
   const values = sortElements(tx, keys, request).map((value) => keyToBytes(value ?? ""));
   if (values.length === 0) deleteKey(tx, keys, key);
   else {
-    const list = new List(tx, Collection.replacing(tx, keys, { key, type: keyTypes.list }));
+    const list = new List(
+      tx,
+      CollectionKeyHandle.replacing(tx, keys, { key, type: keyTypeCodes.list }),
+    );
     list.insert(tx, 0, values);
     list.save(tx, "sortstore");
   }
@@ -78,20 +85,24 @@ export function sortAndStore(
 }
 
 /** Yields the key's elements in the order that SORT returns them when BY disables sorting. */
-function* elementsOf(view: ReadView, keys: KeyContext, request: SortRequest): Generator<Key> {
+function* elementsOf(
+  view: ReadView,
+  keys: KeyOperationContext,
+  request: SortRequest,
+): Generator<Key> {
   const { key, isDescending: reverse } = request;
-  const header = findHeader(view, keys, key);
-  const type = header && headerType(header);
-  if (type === keyTypes.set) {
-    const members = listMembers(must(readSet(view, keys, key)).members());
+  const header = findLiveKeyHeader(view, keys, key);
+  const type = header && keyTypeFromHeader(header);
+  if (type === keyTypeCodes.set) {
+    const members = collectMembersWithinLimit(must(readSet(view, keys, key)).members());
     if (request.ordersSets) members.sort((a, b) => (reverse ? compare(b, a) : compare(a, b)));
     yield* members;
-  } else if (type === keyTypes.zset) {
+  } else if (type === keyTypeCodes.zset) {
     const set = must(readSortedSet(view, keys, key));
-    const all = { places: allSortKeys, reverse, skip: 0, limit: set.size };
+    const all = { places: fullSortKeyRange, reverse, skip: 0, limit: set.size };
     for (const { member } of set.read(all)) yield member;
   } else {
-    const list = Collection.read(view, keys, { key, type: keyTypes.list });
+    const list = CollectionKeyHandle.read(view, keys, { key, type: keyTypeCodes.list });
     const values = list && new List(view, list).values({ from: 0, to: list.count }, reverse);
     for (const value of values ?? []) yield keyFromBytes(value);
   }
@@ -124,14 +135,18 @@ function compare(a: Key, b: Key): number {
 function numberOf(text: string): number {
   const number = text === "" ? 0 : parseScore(text.replace(/^[\t-\r ]+/, ""));
   if (!Number.isNaN(number)) return number;
-  throw new KeyError("ERR One or more scores can't be converted into double");
+  throw new KeyCommandError("ERR One or more scores can't be converted into double");
 }
 
 /**
  * Returns a function that reads an element's value for a BY or GET pattern. A key of the wrong type
  * counts as missing.
  */
-function lookup(view: ReadView, keys: KeyContext, pattern: string): (element: Key) => Found {
+function lookup(
+  view: ReadView,
+  keys: KeyOperationContext,
+  pattern: string,
+): (element: Key) => Found {
   if (pattern === "#") return (element) => element;
   const star = pattern.indexOf("*");
   if (star < 0) return () => undefined;
@@ -140,9 +155,9 @@ function lookup(view: ReadView, keys: KeyContext, pattern: string): (element: Ke
   const suffix = pattern.slice(star + 1, name === "" ? undefined : arrow);
   const read = (key: Key): Buffer | undefined => {
     if (name === "") return getStrings(view, keys, [key])[0];
-    const header = findHeader(view, keys, key);
-    const isHash = header !== undefined && headerType(header) === keyTypes.hash;
-    return isHash ? getField(view, keys, { key, name }) : undefined;
+    const header = findLiveKeyHeader(view, keys, key);
+    const isHash = header !== undefined && keyTypeFromHeader(header) === keyTypeCodes.hash;
+    return isHash ? getHashField(view, keys, { key, name }) : undefined;
   };
   return (element) => read(pattern.slice(0, star) + element + suffix)?.toString("latin1");
 }

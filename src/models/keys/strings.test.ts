@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { expiryOfKey } from "./generic.ts";
-import { getField, setFields } from "./hashes.ts";
+import { getHashField, setHashFields } from "./hashes.ts";
 import { STRING_BYTES_MAX } from "./key-error.ts";
 import { countKeys } from "./keys.ts";
 import {
   appendString,
   editStringBytes,
-  getAndExpire,
+  getStringAndSetExpiry,
   getString,
   incrementString,
-  overwriteString,
-  setAllIfAbsent,
+  overwriteStringRange,
+  setStringsIfAllAbsent,
   setString,
   setStringWithOptions,
   substring,
@@ -23,13 +23,13 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 test("setString: replaces a hash and all its fields", async () => {
   const db = await keysFixture();
   const key = "k";
-  db.run((tx, keys) => setFields(tx, keys, { key, fields: [["f", bytes("1")]] }));
+  db.run((tx, keys) => setHashFields(tx, keys, { key, fields: [["f", bytes("1")]] }));
   db.run((tx, keys) => setString(tx, keys, { key, value: bytes("text") }));
   assert.equal(getString(db.shard.tip, db.context(), key)?.toString(), "text");
-  assert.throws(() => getField(db.shard.tip, db.context(), { key, name: "f" }), /WRONGTYPE/);
+  assert.throws(() => getHashField(db.shard.tip, db.context(), { key, name: "f" }), /WRONGTYPE/);
   db.run((tx, keys) => setStringWithOptions(tx, keys, { key, value: bytes("v"), expiry: 1 }));
-  db.run((tx, keys) => setFields(tx, keys, { key, fields: [["g", bytes("2")]] }));
-  assert.equal(getField(db.shard.tip, db.context(), { key, name: "f" }), undefined);
+  db.run((tx, keys) => setHashFields(tx, keys, { key, fields: [["g", bytes("2")]] }));
+  assert.equal(getHashField(db.shard.tip, db.context(), { key, name: "f" }), undefined);
   assert.equal(countKeys(db.shard.tip, db.context().space), 1);
 });
 
@@ -42,7 +42,7 @@ test("setString: a string that is too long is refused before anything is changed
     assert.throws(() => setString(tx, keys, { key, value }), /maximum allowed size/);
     const offset = STRING_BYTES_MAX;
     const write = { key, offset, value: bytes("x") };
-    assert.throws(() => overwriteString(tx, keys, write), /maximum allowed size/);
+    assert.throws(() => overwriteStringRange(tx, keys, write), /maximum allowed size/);
     assert.equal(getString(tx, keys, key)?.toString(), "old");
   });
 });
@@ -71,11 +71,11 @@ test("appendString, incrementString: keep the expiry", async () => {
     42n,
   );
   assert.equal(expiryOfKey(db.shard.tip, db.context(), key), expiry);
-  db.run((tx, keys) => getAndExpire(tx, keys, { key, expiry: "none" }));
+  db.run((tx, keys) => getStringAndSetExpiry(tx, keys, { key, expiry: "none" }));
   assert.equal(expiryOfKey(db.shard.tip, db.context(), key), -1);
 });
 
-test("setAllIfAbsent: an expired key is absent", async () => {
+test("setStringsIfAllAbsent: an expired key is absent", async () => {
   const db = await keysFixture();
   const value = bytes("v");
   db.run((tx, keys) => setStringWithOptions(tx, keys, { key: "a", value, expiry: keys.now + 5 }));
@@ -84,12 +84,12 @@ test("setAllIfAbsent: an expired key is absent", async () => {
     ["b", value],
   ] as const;
   assert.equal(
-    db.run((tx, keys) => setAllIfAbsent(tx, keys, pairs)),
+    db.run((tx, keys) => setStringsIfAllAbsent(tx, keys, pairs)),
     false,
   );
   db.clock.step(5);
   assert.equal(
-    db.run((tx, keys) => setAllIfAbsent(tx, keys, pairs)),
+    db.run((tx, keys) => setStringsIfAllAbsent(tx, keys, pairs)),
     true,
   );
 });

@@ -6,36 +6,41 @@ import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { headerExpiry, headerType, keyTypes, stringValue } from "./header.ts";
 import {
-  KeyError,
-  KeyLimitError,
+  expiryFromHeader,
+  keyTypeFromHeader,
+  keyTypeCodes,
+  stringValueFromHeader,
+} from "./header.ts";
+import {
+  KeyCommandError,
+  KeyCommandLimitError,
   REDIS_STRING_BYTES_MAX,
   STRING_BYTES_MAX,
   incrementOverflowMessage,
   offsetOutOfRangeMessage,
   stringTooLongMessage,
 } from "./key-error.ts";
-import type { KeyContext, NewExpiry, WriteDependency } from "./keys.ts";
+import type { KeyOperationContext, ExpiryUpdate, KeyConflictScope } from "./keys.ts";
 import {
   notifyKeyChanged,
   recordHitOrMiss,
-  findHeaderWithDependency,
+  findHeaderWithConflictScope,
   findHeaderForWrite,
   putExpiry,
-  putHeader,
-  putHeaderRow,
-  readHeader,
+  putHeaderReturningBody,
+  putHeaderReturningRow,
+  readHeaderAndRecordHit,
   removeElementRows,
   removeHeader,
   removeKey,
-  requireType,
+  requireKeyType,
 } from "./keys.ts";
 import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
-import { int64Text, parseInt64 } from "./numbers.ts";
+import { formatInt64Ascii, parseInt64 } from "./numbers.ts";
 
-export interface SetOptions {
-  readonly expiry: NewExpiry;
+export interface SetStringOptions {
+  readonly expiry: ExpiryUpdate;
   /** Store only if the key exists ("present") or not ("absent"). */
   readonly only?: "present" | "absent";
   /**
@@ -44,7 +49,7 @@ export interface SetOptions {
   readonly wantsOld?: boolean;
 }
 
-export interface SetResult {
+export interface SetStringResult {
   readonly stored: boolean;
   readonly old: Buffer | undefined;
 }
@@ -53,38 +58,44 @@ export interface SetResult {
  * Returns a string's header row, or undefined for a missing key. The value starts at
  * headerBodyOffset().
  */
-export function findString(view: ReadView, keys: KeyContext, key: Key): Uint8Array | undefined {
-  const row = readHeader(view, keys, key);
-  requireType(row, keyTypes.string);
+export function findStringHeaderRow(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): Uint8Array | undefined {
+  const row = readHeaderAndRecordHit(view, keys, key);
+  requireKeyType(row, keyTypeCodes.string);
   return row;
 }
 
 /** Implements GET. Returns undefined if the key does not exist. */
-export function getString(view: ReadView, keys: KeyContext, key: Key): Buffer | undefined {
-  const row = findString(view, keys, key);
-  return row === undefined ? undefined : stringValue(row);
+export function getString(view: ReadView, keys: KeyOperationContext, key: Key): Buffer | undefined {
+  const row = findStringHeaderRow(view, keys, key);
+  return row === undefined ? undefined : stringValueFromHeader(row);
 }
 
 /** Implements MGET. The entry for a key is undefined if the key is missing or is not a string. */
 export function getStrings(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   names: readonly Key[],
 ): (Buffer | undefined)[] {
   return names.map((key) => {
-    const row = readHeader(view, keys, key);
-    return row === undefined || headerType(row) !== keyTypes.string ? undefined : stringValue(row);
+    const row = readHeaderAndRecordHit(view, keys, key);
+    return row === undefined || keyTypeFromHeader(row) !== keyTypeCodes.string
+      ? undefined
+      : stringValueFromHeader(row);
   });
 }
 
 /** Stores a value without conditions; replaces a key of any type and its expiry. */
 export function setString(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, value }: { readonly key: Key; readonly value: Uint8Array },
 ): void {
   checkLength(value.length);
-  const before = findHeaderWithDependency(tx, keys, { key, restsOn: "nothing" });
+  const before = findHeaderWithConflictScope(tx, keys, { key, restsOn: "nothing" });
   if (before !== undefined) removeElementRows(tx, keys, { key, row: before });
   store(tx, keys, { key, value, before, expiry: "none" });
   notifyKeyChanged(tx, keys, { event: "set", key });
@@ -93,17 +104,18 @@ export function setString(
 /** Implements SET with its options. */
 export function setStringWithOptions(
   tx: Transaction,
-  keys: KeyContext,
-  set: SetOptions & { readonly key: Key; readonly value: Uint8Array },
-): SetResult {
+  keys: KeyOperationContext,
+  set: SetStringOptions & { readonly key: Key; readonly value: Uint8Array },
+): SetStringResult {
   const { key, value, expiry } = set;
   checkLength(value.length);
-  const before = findHeaderWithDependency(tx, keys, {
+  const before = findHeaderWithConflictScope(tx, keys, {
     key,
     restsOn: dependencyOfSet(set, keys.now),
   });
-  if (set.wantsOld === true) requireType(before, keyTypes.string);
-  const old = set.wantsOld === true && before !== undefined ? stringValue(before) : undefined;
+  if (set.wantsOld === true) requireKeyType(before, keyTypeCodes.string);
+  const old =
+    set.wantsOld === true && before !== undefined ? stringValueFromHeader(before) : undefined;
   if (set.only === "absent" && before !== undefined) return { stored: false, old };
   if (set.only === "present" && before === undefined) return { stored: false, old };
   if (before !== undefined) removeElementRows(tx, keys, { key, row: before });
@@ -123,29 +135,32 @@ export function setStringWithOptions(
  * Returns the old state that a SET depends on. An unconditional SET needs none, so it does not
  * conflict.
  */
-function dependencyOfSet({ expiry, only, wantsOld }: SetOptions, now: number): WriteDependency {
+function dependencyOfSet(
+  { expiry, only, wantsOld }: SetStringOptions,
+  now: number,
+): KeyConflictScope {
   const isDue = typeof expiry === "number" && expiry <= now;
   return only === undefined && wantsOld !== true && expiry !== "keep" && !isDue ? "nothing" : "key";
 }
 
 /** Implements GETEX, which returns the value and changes the expiry. */
-export function getAndExpire(
+export function getStringAndSetExpiry(
   tx: Transaction,
-  keys: KeyContext,
-  { key, expiry }: { readonly key: Key; readonly expiry: NewExpiry },
+  keys: KeyOperationContext,
+  { key, expiry }: { readonly key: Key; readonly expiry: ExpiryUpdate },
 ): Buffer | undefined {
   const row = findHeaderForWrite(tx, keys, key);
   recordHitOrMiss(keys, row);
   if (row === undefined) return undefined;
-  requireType(row, keyTypes.string);
-  const value = stringValue(row);
+  requireKeyType(row, keyTypeCodes.string);
+  const value = stringValueFromHeader(row);
   if (expiry === "keep") return value;
   if (typeof expiry === "number" && expiry <= keys.now) {
     removeKey(tx, keys, { key, row });
     notifyKeyChanged(tx, keys, { event: "del", key });
     return value;
   }
-  const had = headerExpiry(row) !== 0;
+  const had = expiryFromHeader(row) !== 0;
   putExpiry(tx, keys, { key, row, expiry: expiry === "none" ? 0 : expiry });
   if (expiry !== "none") notifyKeyChanged(tx, keys, { event: "expire", key });
   else if (had) notifyKeyChanged(tx, keys, { event: "persist", key });
@@ -153,20 +168,24 @@ export function getAndExpire(
 }
 
 /** Implements GETDEL. */
-export function getAndDelete(tx: Transaction, keys: KeyContext, key: Key): Buffer | undefined {
+export function getAndDeleteString(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  key: Key,
+): Buffer | undefined {
   const row = findHeaderForWrite(tx, keys, key);
   recordHitOrMiss(keys, row);
   if (row === undefined) return undefined;
-  requireType(row, keyTypes.string);
+  requireKeyType(row, keyTypeCodes.string);
   removeKey(tx, keys, { key, row });
   notifyKeyChanged(tx, keys, { event: "del", key });
-  return stringValue(row);
+  return stringValueFromHeader(row);
 }
 
 /** Implements MSETNX. Stores all pairs and returns true only if none of the keys exists. */
-export function setAllIfAbsent(
+export function setStringsIfAllAbsent(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   pairs: readonly (readonly [Key, Uint8Array])[],
 ): boolean {
   for (const [key] of pairs) if (findHeaderForWrite(tx, keys, key) !== undefined) return false;
@@ -177,17 +196,23 @@ export function setAllIfAbsent(
 /** Implements APPEND. Returns the new length. */
 export function appendString(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, value }: { readonly key: Key; readonly value: Uint8Array },
 ): number {
   const before = findHeaderForWrite(tx, keys, key);
-  requireType(before, keyTypes.string);
-  const old = before === undefined ? noBytes : stringValue(before);
+  requireKeyType(before, keyTypeCodes.string);
+  const old = before === undefined ? noBytes : stringValueFromHeader(before);
   const length = old.length + value.length;
   checkLength(length);
-  const header = { key, type: keyTypes.string, expiry: "keep", before, bodyBytes: length } as const;
+  const header = {
+    key,
+    type: keyTypeCodes.string,
+    expiry: "keep",
+    before,
+    bodyBytes: length,
+  } as const;
   // `old` stays valid, because the new row never reuses the memory of the row that it replaces.
-  const body = putHeader(tx, keys, header);
+  const body = putHeaderReturningBody(tx, keys, header);
   body.set(old);
   body.set(value, old.length);
   notifyKeyChanged(tx, keys, { event: "append", key });
@@ -204,22 +229,22 @@ export function substring(value: Buffer, start: number, end: number): Buffer {
 }
 
 /** Implements SETRANGE. Returns the new length. */
-export function overwriteString(
+export function overwriteStringRange(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   write: { readonly key: Key; readonly offset: number; readonly value: Uint8Array },
 ): number {
   const { key, offset, value } = write;
-  if (offset < 0) throw new KeyError(offsetOutOfRangeMessage);
+  if (offset < 0) throw new KeyCommandError(offsetOutOfRangeMessage);
   const before = findHeaderForWrite(tx, keys, key);
-  requireType(before, keyTypes.string);
-  const old = before === undefined ? noBytes : stringValue(before);
+  requireKeyType(before, keyTypeCodes.string);
+  const old = before === undefined ? noBytes : stringValueFromHeader(before);
   if (value.length === 0) return old.length;
   const length = Math.max(old.length, offset + value.length);
   checkLength(length);
-  const body = putHeader(tx, keys, {
+  const body = putHeaderReturningBody(tx, keys, {
     key,
-    type: keyTypes.string,
+    type: keyTypeCodes.string,
     expiry: "keep",
     before,
     bodyBytes: length,
@@ -237,7 +262,7 @@ export function overwriteString(
  */
 export function editStringBytes<T>(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   edit: {
     readonly key: Key;
     readonly lengthMin: number;
@@ -246,8 +271,8 @@ export function editStringBytes<T>(
 ): T {
   const { key, lengthMin, change } = edit;
   const before = findHeaderForWrite(tx, keys, key);
-  requireType(before, keyTypes.string);
-  const old = before === undefined ? noBytes : stringValue(before);
+  requireKeyType(before, keyTypeCodes.string);
+  const old = before === undefined ? noBytes : stringValueFromHeader(before);
   const bodyBytes = Math.max(old.length, lengthMin);
   checkLength(bodyBytes);
   const bytes = Buffer.alloc(bodyBytes);
@@ -263,14 +288,14 @@ export function editStringBytes<T>(
 /** Implements INCRBY and its variants. Returns the new value and keeps the expiry. */
 export function incrementString(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, by }: { readonly key: Key; readonly by: bigint },
 ): bigint {
   const before = findHeaderForWrite(tx, keys, key);
-  requireType(before, keyTypes.string);
-  const value = (before === undefined ? 0n : parseInt64(stringValue(before))) + by;
-  if (!isInt64(value)) throw new KeyError(incrementOverflowMessage);
-  store(tx, keys, { key, value: int64Text(value), before, expiry: "keep" });
+  requireKeyType(before, keyTypeCodes.string);
+  const value = (before === undefined ? 0n : parseInt64(stringValueFromHeader(before))) + by;
+  if (!isInt64(value)) throw new KeyCommandError(incrementOverflowMessage);
+  store(tx, keys, { key, value: formatInt64Ascii(value), before, expiry: "keep" });
   notifyKeyChanged(tx, keys, { event: "incrby", key });
   return value;
 }
@@ -278,12 +303,12 @@ export function incrementString(
 /** Implements INCRBYFLOAT. Returns the new value as stored. */
 export function incrementFloat(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, by }: { readonly key: Key; readonly by: Buffer },
 ): string {
   const before = findHeaderForWrite(tx, keys, key);
-  requireType(before, keyTypes.string);
-  const old = before === undefined ? zero : stringValue(before);
+  requireKeyType(before, keyTypeCodes.string);
+  const old = before === undefined ? zero : stringValueFromHeader(before);
   const text = formatLongDoubleSum(parseLongDouble(old), parseLongDouble(by));
   store(tx, keys, { key, value: Buffer.from(text, "latin1"), before, expiry: "keep" });
   notifyKeyChanged(tx, keys, { event: "incrbyfloat", key });
@@ -292,24 +317,24 @@ export function incrementFloat(
 
 function store(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   row: {
     readonly key: Key;
     readonly value: Uint8Array;
     readonly before: Uint8Array | undefined;
-    readonly expiry: NewExpiry;
+    readonly expiry: ExpiryUpdate;
   },
 ): void {
   const { key, value, before, expiry } = row;
   const bodyBytes = value.length;
-  const header = { key, type: keyTypes.string, expiry, before, bodyBytes };
-  const stored = putHeaderRow(tx, keys, header);
+  const header = { key, type: keyTypeCodes.string, expiry, before, bodyBytes };
+  const stored = putHeaderReturningRow(tx, keys, header);
   stored.set(value, stored.length - bodyBytes);
 }
 
 function checkLength(length: number): void {
-  if (length > REDIS_STRING_BYTES_MAX) throw new KeyError(stringTooLongMessage);
-  if (length > STRING_BYTES_MAX) throw new KeyLimitError(stringTooLongMessage);
+  if (length > REDIS_STRING_BYTES_MAX) throw new KeyCommandError(stringTooLongMessage);
+  if (length > STRING_BYTES_MAX) throw new KeyCommandLimitError(stringTooLongMessage);
 }
 
 const noBytes = Buffer.alloc(0);

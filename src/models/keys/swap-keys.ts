@@ -5,10 +5,10 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { removeAllKeys } from "./generic.ts";
+import { removeKeysInNamespace } from "./generic.ts";
 import { keyNameFromHeader } from "./header.ts";
-import { readKeyForTransfer, replaceKey } from "./key-transfer.ts";
-import type { KeyContext } from "./keys.ts";
+import { readKeyForTransfer, replaceKeyFromTransfer } from "./key-transfer.ts";
+import type { KeyOperationContext } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 
 /**
@@ -19,21 +19,25 @@ const ROWS_MAX = 100_000;
 const BYTES_MAX = 15 * 1024 * 1024;
 
 /** Exchanges all keys of two namespaces, without notifications. Throws TOO_LARGE. */
-export function swapKeys(tx: Transaction, first: KeyContext, second: KeyContext): void {
+export function swapNamespaceKeys(
+  tx: Transaction,
+  first: KeyOperationContext,
+  second: KeyOperationContext,
+): void {
   if (first.space.namespaceId === second.space.namespaceId) return;
   checkSize(tx, [first.space, second.space]);
-  const ofFirst = takeAll(tx, first.space);
-  const ofSecond = takeAll(tx, second.space);
-  for (const taken of ofFirst) replaceKey(tx, second, taken);
-  for (const taken of ofSecond) replaceKey(tx, first, taken);
+  const firstKeys = extractAllKeys(tx, first.space);
+  const secondKeys = extractAllKeys(tx, second.space);
+  for (const taken of firstKeys) replaceKeyFromTransfer(tx, second, taken);
+  for (const taken of secondKeys) replaceKeyFromTransfer(tx, first, taken);
 }
 
-function takeAll(tx: Transaction, space: Keyspace) {
+function extractAllKeys(tx: Transaction, space: Keyspace) {
   const taken = Array.from(tx.range(space.headers, space.headersEnd), ([row, header]) => {
     const key = keyNameFromHeader(row.slice(space.headers.length), header);
     return { key, copy: readKeyForTransfer(tx, space, { key, header }) };
   });
-  removeAllKeys(tx, space);
+  removeKeysInNamespace(tx, space);
   return taken;
 }
 

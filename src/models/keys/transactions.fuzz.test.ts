@@ -11,16 +11,16 @@ import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { deleteKey, expireKey, removeAllKeys, typeOfKey } from "./generic.ts";
-import { deleteFields, getField, setFields } from "./hashes.ts";
-import { headerExpiry } from "./header.ts";
-import { KeyError } from "./key-error.ts";
+import { deleteKey, setKeyExpiry, removeKeysInNamespace, typeOfKey } from "./generic.ts";
+import { deleteHashFields, getHashField, setHashFields } from "./hashes.ts";
+import { expiryFromHeader } from "./header.ts";
+import { KeyCommandError } from "./key-error.ts";
 import { countKeys, countKeysWithExpiry } from "./keys.ts";
-import type { KeyContext } from "./keys.ts";
-import { expiryPrefix, readExpiryKey } from "./rows.ts";
+import type { KeyOperationContext } from "./keys.ts";
+import { expiryPrefix, decodeExpiryRowKey } from "./rows.ts";
 import { appendString, getString, setString, setStringWithOptions } from "./strings.ts";
 
-type Command = (tx: Transaction, keys: KeyContext) => unknown;
+type Command = (tx: Transaction, keys: KeyOperationContext) => unknown;
 /** A command, the time at which it ran, and its reply. */
 type Done = readonly [command: Command, now: number, answer: string];
 
@@ -39,13 +39,13 @@ const aGoodCommand: fc.Arbitrary<Command> = fc.oneof(
     };
   }),
   fc.tuple(aKey, aField, aValue).map(([key, field, value]): Command => {
-    return (tx, keys) => setFields(tx, keys, { key, fields: [[field, Buffer.from(value)]] });
+    return (tx, keys) => setHashFields(tx, keys, { key, fields: [[field, Buffer.from(value)]] });
   }),
   fc.tuple(aKey, aField).map(([key, field]): Command => {
-    return (tx, keys) => deleteFields(tx, keys, { key, names: [field] });
+    return (tx, keys) => deleteHashFields(tx, keys, { key, names: [field] });
   }),
   fc.tuple(aKey, aField).map(([key, name]): Command => {
-    return (tx, keys) => String(getField(tx, keys, { key, name }));
+    return (tx, keys) => String(getHashField(tx, keys, { key, name }));
   }),
   aKey.map(
     (key): Command =>
@@ -66,9 +66,9 @@ const aGoodCommand: fc.Arbitrary<Command> = fc.oneof(
     return (tx, keys) => appendString(tx, keys, { key, value: Buffer.from(value) });
   }),
   fc.tuple(aKey, aLife).map(([key, life]): Command => {
-    return (tx, keys) => expireKey(tx, keys, { key, expiresAt: keys.now + life, condition: {} });
+    return (tx, keys) => setKeyExpiry(tx, keys, { key, expiresAt: keys.now + life, condition: {} });
   }),
-  fc.constant<Command>((tx, keys) => removeAllKeys(tx, keys.space)),
+  fc.constant<Command>((tx, keys) => removeKeysInNamespace(tx, keys.space)),
 );
 
 /** Some commands fail after writing, and their writes must be undone. */
@@ -79,7 +79,7 @@ const aCommand: fc.Arbitrary<Command> = fc.oneof(
     arbitrary: aGoodCommand.map((command): Command => {
       return (tx, keys) => {
         command(tx, keys);
-        throw new KeyError("refused");
+        throw new KeyCommandError("refused");
       };
     }),
   },
@@ -106,16 +106,16 @@ const anAction: fc.Arbitrary<Action> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("pass" as const), ms: fc.nat(10) }) },
 );
 
-function answer(command: Command, tx: Transaction, keys: KeyContext): string {
+function answer(command: Command, tx: Transaction, keys: KeyOperationContext): string {
   try {
     return String(tx.savepoint(() => command(tx, keys)));
   } catch (error) {
-    if (error instanceof KeyError) return error.message;
+    if (error instanceof KeyCommandError) return error.message;
     throw error;
   }
 }
 
-function contextAt(fixture: KeysFixture, now: number): KeyContext {
+function contextAt(fixture: KeysFixture, now: number): KeyOperationContext {
   const { space, watcher } = fixture.context();
   return { space, watcher, now };
 }
@@ -127,9 +127,9 @@ function rowsOf({ shard, context }: KeysFixture): string[] {
     if (row === space.countKey) return false;
     if (!row.startsWith(expiryPrefix)) return true;
     // Skip the stale expiry rows that FLUSHDB leaves for deleted keys.
-    const { at, tail } = readExpiryKey(row);
+    const { at, tail } = decodeExpiryRowKey(row);
     const header = shard.tip.get(space.headers + tail);
-    return header !== undefined && headerExpiry(header) === at;
+    return header !== undefined && expiryFromHeader(header) === at;
   });
   return [
     `${countKeys(shard.tip, space)} keys, ${countKeysWithExpiry(shard.tip, space)} expire`,

@@ -6,19 +6,19 @@
  * one writes nothing, all shards agree on it, and it is moved and removed with its base.
  */
 
-export const DATABASE_COUNT = 16;
+export const DATABASES_PER_NAMESPACE = 16;
 /** The start of the id range for the numbered databases 1 to 15 of all namespaces. */
-export const DATABASE_IDS_START = 2 ** 30;
+export const NUMBERED_DATABASE_IDS_START = 2 ** 30;
 /**
  * The limit on base namespace ids. It keeps database ids below 2^31, which V8 stores as small
  * integers.
  */
-export const BASE_NAMESPACE_IDS_END = DATABASE_IDS_START / DATABASE_COUNT;
+export const BASE_NAMESPACE_IDS_END = NUMBERED_DATABASE_IDS_START / DATABASES_PER_NAMESPACE;
 
 const mark = "..db";
 const suffix = /\.\.db([1-9]|1[0-5])$/;
 
-export function databaseOfPath(path: string): number {
+export function databaseNumberFromPath(path: string): number {
   return path.includes(mark) ? Number(suffix.exec(path)?.[1] ?? 0) : 0;
 }
 
@@ -27,47 +27,54 @@ export function baseNamespacePath(path: string): string {
 }
 
 /** Returns the path of database number `database` in the same base namespace as `path`. */
-export function databasePath(path: string, database: number): string {
+export function numberedDatabasePath(path: string, database: number): string {
   return database === 0 ? baseNamespacePath(path) : baseNamespacePath(path) + mark + database;
 }
 
-export function databaseOfId(id: number): number {
-  return id < DATABASE_IDS_START ? 0 : id % DATABASE_COUNT;
+export function databaseNumberFromId(id: number): number {
+  return id < NUMBERED_DATABASE_IDS_START ? 0 : id % DATABASES_PER_NAMESPACE;
 }
 
 export function baseNamespaceId(id: number): number {
-  return id < DATABASE_IDS_START ? id : Math.floor((id - DATABASE_IDS_START) / DATABASE_COUNT);
+  return id < NUMBERED_DATABASE_IDS_START
+    ? id
+    : Math.floor((id - NUMBERED_DATABASE_IDS_START) / DATABASES_PER_NAMESPACE);
 }
 
 /** Returns the id of database number `database` in the same base namespace as `id`. */
-export function databaseId(id: number, database: number): number {
+export function numberedDatabaseId(id: number, database: number): number {
   return database === 0
     ? baseNamespaceId(id)
-    : DATABASE_IDS_START + baseNamespaceId(id) * DATABASE_COUNT + database;
+    : NUMBERED_DATABASE_IDS_START + baseNamespaceId(id) * DATABASES_PER_NAMESPACE + database;
 }
 
 /** Returns `id` and, if it is a base namespace, the ids of its numbered databases. */
-export function idsIncludingDatabases(id: number): number[] {
+export function namespaceAndDatabaseIds(id: number): number[] {
   if (id !== baseNamespaceId(id)) return [id];
-  return Array.from({ length: DATABASE_COUNT }, (_, database) => databaseId(id, database));
+  return Array.from({ length: DATABASES_PER_NAMESPACE }, (_, database) =>
+    numberedDatabaseId(id, database),
+  );
 }
 
 /**
- * Returns the ids of idsIncludingDatabases() as ranges of consecutive ids, whose rows are adjacent.
+ * Returns the ids of namespaceAndDatabaseIds() as ranges of consecutive ids, whose rows are
+ * adjacent.
  */
-export function namespaceIdRanges(id: number): (readonly [first: number, last: number])[] {
+export function namespaceAndDatabaseIdRanges(
+  id: number,
+): (readonly [first: number, last: number])[] {
   if (id !== baseNamespaceId(id)) return [[id, id]];
   return [
     [id, id],
-    [databaseId(id, 1), databaseId(id, DATABASE_COUNT - 1)],
+    [numberedDatabaseId(id, 1), numberedDatabaseId(id, DATABASES_PER_NAMESPACE - 1)],
   ];
 }
 
 /** Returns the path of a namespace or numbered database, given a lookup for base namespaces. */
-export function pathOfId(
+export function namespacePathFromId(
   id: number,
-  pathOfBase: (id: number) => string | undefined,
+  lookupBasePath: (id: number) => string | undefined,
 ): string | undefined {
-  const path = pathOfBase(baseNamespaceId(id));
-  return path === undefined ? undefined : databasePath(path, databaseOfId(id));
+  const path = lookupBasePath(baseNamespaceId(id));
+  return path === undefined ? undefined : numberedDatabasePath(path, databaseNumberFromId(id));
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parsePath } from "./namespace-path.ts";
+import { parseNamespacePath } from "./namespace-path.ts";
 
 test("the error for an invalid database number lists the valid numbers", () => {
   for (const path of ["global..db0", "shop..db16"]) {
-    assert.throws(() => parsePath(path), /expected \.\.db1 to \.\.db15/);
+    assert.throws(() => parseNamespacePath(path), /expected \.\.db1 to \.\.db15/);
   }
 });

@@ -5,10 +5,10 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import {
   createNamespace,
-  findNamespace,
+  requireNamespaceId,
   listNamespaces,
   moveNamespace,
-  namespaceExistsIn,
+  namespaceExistsInView,
   purgeNamespace,
   removeNamespace,
 } from "./namespaces.ts";
@@ -33,11 +33,11 @@ function says(word: string | undefined, message: string) {
 test("createNamespace() creates missing parents and gives every namespace a unique id", () => {
   const store = storeWith("a.b.c", "a.d", "e", "global.x");
   const paths = ["global", "a", "a.b", "a.b.c", "a.d", "e", "global.x"];
-  const ids = paths.map((path) => findNamespace(store, path));
+  const ids = paths.map((path) => requireNamespaceId(store, path));
   assert.equal(ids[0], 0);
   assert.equal(new Set(ids).size, paths.length);
-  assert.equal(namespaceExistsIn(store, "a.x"), false);
-  assert.equal(namespaceExistsIn(store, "a.b.c.d"), false);
+  assert.equal(namespaceExistsInView(store, "a.x"), false);
+  assert.equal(namespaceExistsInView(store, "a.b.c.d"), false);
 });
 
 test("listNamespaces() gives the live children in order", () => {
@@ -82,13 +82,13 @@ const refusals: readonly (readonly [
   ],
   [
     "exists of one being removed",
-    (tx) => namespaceExistsIn(tx, "gone.child"),
+    (tx) => namespaceExistsInView(tx, "gone.child"),
     "NAMESPACEBEINGREMOVED",
     "Namespace 'gone.child' is being removed",
   ],
   [
     "a reserved name",
-    (tx) => namespaceExistsIn(tx, "name.__internal__"),
+    (tx) => namespaceExistsInView(tx, "name.__internal__"),
     undefined,
     "Namespace 'name.__internal__' is reserved for internal use",
   ],
@@ -176,12 +176,12 @@ for (const [what, run, word, message] of refusals) {
 
 test("moveNamespace() moves all descendants and keeps their ids", () => {
   const store = storeWith("a.b.c");
-  const b = findNamespace(store, "a.b");
-  const c = findNamespace(store, "a.b.c");
+  const b = requireNamespaceId(store, "a.b");
+  const c = requireNamespaceId(store, "a.b.c");
   store.run((tx) => moveNamespace(tx, "a.b", "new.place"));
-  assert.equal(findNamespace(store, "new.place"), b);
-  assert.equal(findNamespace(store, "new.place.c"), c);
-  assert.equal(namespaceExistsIn(store, "a.b"), false);
+  assert.equal(requireNamespaceId(store, "new.place"), b);
+  assert.equal(requireNamespaceId(store, "new.place.c"), c);
+  assert.equal(namespaceExistsInView(store, "a.b"), false);
   assert.notEqual(
     store.run((tx) => createNamespace(tx, "a.b")),
     b,
@@ -191,14 +191,14 @@ test("moveNamespace() moves all descendants and keeps their ids", () => {
 test("moveNamespace() allows paths up to the maximum depth", () => {
   const store = storeWith("x.y");
   store.run((tx) => moveNamespace(tx, "x", "a.b.c.d.e.f.g.h.i"));
-  assert.equal(namespaceExistsIn(store, "a.b.c.d.e.f.g.h.i.y"), true);
+  assert.equal(namespaceExistsInView(store, "a.b.c.d.e.f.g.h.i.y"), true);
 });
 
 test("purgeNamespace() deletes the subtree with its data, in as many steps as it takes", () => {
   const store = storeWith("a.b.c", "a.b.d", "a.e", "f");
-  const ids = ["a.b.c", "a.b.d", "a.b", "a.e", "a"].map((path) => findNamespace(store, path));
+  const ids = ["a.b.c", "a.b.d", "a.b", "a.e", "a"].map((path) => requireNamespaceId(store, path));
   const dataOf = (id: number) => [{ start: `D${id};`, end: `D${id}<` }];
-  const other = findNamespace(store, "f");
+  const other = requireNamespaceId(store, "f");
   for (const id of [...ids, other]) store.run((tx) => tx.put(`D${id};row`, Buffer.from("x")));
   store.run((tx) => removeNamespace(tx, "a"));
   let steps = 1;
@@ -206,8 +206,8 @@ test("purgeNamespace() deletes the subtree with its data, in as many steps as it
   const left = Array.from(store.range("D", "E"), ([key]) => key);
   assert.deepEqual(left, [`D${other};row`]);
   assert.equal(steps, 3);
-  assert.equal(namespaceExistsIn(store, "a"), false);
+  assert.equal(namespaceExistsInView(store, "a"), false);
   assert.deepEqual(listNamespaces(store), ["f", "global"]);
   store.run((tx) => createNamespace(tx, "a.b.c"));
-  assert.ok(!ids.includes(findNamespace(store, "a.b.c")));
+  assert.ok(!ids.includes(requireNamespaceId(store, "a.b.c")));
 });

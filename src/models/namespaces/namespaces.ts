@@ -14,9 +14,9 @@ import type { ReadView } from "../../store/base-tree.ts";
 import {
   BASE_NAMESPACE_IDS_END,
   baseNamespacePath,
-  databaseId,
-  databaseOfPath,
-  idsIncludingDatabases,
+  numberedDatabaseId,
+  databaseNumberFromPath,
+  namespaceAndDatabaseIds,
 } from "./databases.ts";
 import {
   namespaceBeingRemovedError,
@@ -25,16 +25,20 @@ import {
   namespaceExistsError,
   noSuchNamespaceError,
 } from "./namespace-error.ts";
-import { DEPTH_MAX, parsePath, namespaceTooDeepError } from "./namespace-path.ts";
 import {
-  childKey,
-  childName,
-  childRowRange,
+  NAMESPACE_DEPTH_MAX,
+  parseNamespacePath,
+  namespaceTooDeepError,
+} from "./namespace-path.ts";
+import {
+  childNamespaceKey,
+  namespaceNameFromKey,
+  childNamespacesRange,
   decodeNamespace,
   encodeNamespace,
   globalNamespaceId,
   globalNamespaceName,
-  nextIdKey,
+  nextNamespaceIdKey,
   ROOT_PARENT_ID,
 } from "./rows.ts";
 import type { NamespaceRow } from "./rows.ts";
@@ -55,30 +59,30 @@ export type NamespaceRowRanges = (namespaceId: number) => readonly RowRange[];
 /**
  * Returns the id of a live namespace. Throws NOT_FOUND if it does not exist or is being removed.
  */
-export function findNamespace(view: ReadView, path: string): number {
+export function requireNamespaceId(view: ReadView, path: string): number {
   const base = baseNamespacePath(path);
-  const found = lookup(view, base, parsePath(base));
+  const found = lookup(view, base, parseNamespacePath(base));
   if (found === undefined) throw noSuchNamespaceErrorWithHint(base);
-  return databaseId(found.id, databaseOfPath(path));
+  return numberedDatabaseId(found.id, databaseNumberFromPath(path));
 }
 
 /** The id of a live namespace, or why there is none. */
-export type NamespaceState = number | "missing" | "removed";
+export type NamespaceLookupResult = number | "missing" | "removed";
 
-export function namespaceState(view: ReadView, path: string): NamespaceState {
-  const { row, isRemoved } = walk(view, parsePath(baseNamespacePath(path)));
+export function lookUpNamespace(view: ReadView, path: string): NamespaceLookupResult {
+  const { row, isRemoved } = walk(view, parseNamespacePath(baseNamespacePath(path)));
   if (isRemoved) return "removed";
-  return row === undefined ? "missing" : databaseId(row.id, databaseOfPath(path));
+  return row === undefined ? "missing" : numberedDatabaseId(row.id, databaseNumberFromPath(path));
 }
 
 /** Returns whether the namespace exists. Throws NOT_FOUND if it is being removed. */
-export function namespaceExistsIn(view: ReadView, path: string): boolean {
-  return lookup(view, path, parsePath(baseNamespacePath(path))) !== undefined;
+export function namespaceExistsInView(view: ReadView, path: string): boolean {
+  return lookup(view, path, parseNamespacePath(baseNamespacePath(path))) !== undefined;
 }
 
 /** Creates a namespace and any missing ancestors. Returns its id. */
 export function createNamespace(tx: Transaction, path: string): number {
-  const names = parsePath(path);
+  const names = parseNamespacePath(path);
   if (lookup(tx, path, names) !== undefined) throw namespaceExistsError(path);
   return ensure(tx, names);
 }
@@ -87,31 +91,31 @@ export function createNamespace(tx: Transaction, path: string): number {
  * Returns the names of the live children of `path`, or of the top-level namespaces, in byte order.
  */
 export function listNamespaces(view: ReadView, path?: string): string[] {
-  const { start, end } = childRowRange(
-    path === undefined ? ROOT_PARENT_ID : findNamespace(view, path),
+  const { start, end } = childNamespacesRange(
+    path === undefined ? ROOT_PARENT_ID : requireNamespaceId(view, path),
   );
   const names: string[] = [];
   for (const [key, bytes] of view.range(start, end)) {
-    if (!decodeNamespace(bytes).isRemoved) names.push(childName(key));
+    if (!decodeNamespace(bytes).isRemoved) names.push(namespaceNameFromKey(key));
   }
   if (path === undefined) {
     // "global" has no row, so it is inserted in order.
-    const place = names.findIndex((name) => name > globalNamespaceName);
-    names.splice(place < 0 ? names.length : place, 0, globalNamespaceName);
+    const insertIndex = names.findIndex((name) => name > globalNamespaceName);
+    names.splice(insertIndex < 0 ? names.length : insertIndex, 0, globalNamespaceName);
   }
   return names;
 }
 
 /** Yields the paths of all descendants of a namespace, including those being removed. */
-export function* namespacesBelow(view: ReadView, path: string): Iterable<string> {
-  const { row } = walk(view, parsePath(path));
+export function* descendantNamespacePaths(view: ReadView, path: string): Iterable<string> {
+  const { row } = walk(view, parseNamespacePath(path));
   if (row !== undefined) yield* pathsBelow(view, path, row.id);
 }
 
 function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string> {
-  const { start, end } = childRowRange(id);
+  const { start, end } = childNamespacesRange(id);
   for (const [key, bytes] of view.range(start, end)) {
-    const below = `${path}.${childName(key)}`;
+    const below = `${path}.${namespaceNameFromKey(key)}`;
     yield below;
     yield* pathsBelow(view, below, decodeNamespace(bytes).id);
   }
@@ -119,10 +123,10 @@ function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string>
 
 /** Returns the ids of a namespace and all its descendants, including those being removed. */
 export function subtreeNamespaceIds(view: ReadView, path: string): number[] {
-  const { row } = walk(view, parsePath(baseNamespacePath(path)));
-  const ids = row === undefined ? [] : [databaseId(row.id, databaseOfPath(path))];
+  const { row } = walk(view, parseNamespacePath(baseNamespacePath(path)));
+  const ids = row === undefined ? [] : [numberedDatabaseId(row.id, databaseNumberFromPath(path))];
   for (const id of ids) {
-    const { start, end } = childRowRange(id);
+    const { start, end } = childNamespacesRange(id);
     for (const [, bytes] of view.range(start, end)) ids.push(decodeNamespace(bytes).id);
   }
   return ids;
@@ -137,25 +141,25 @@ export function* liveNamespacePaths(
     yield globalNamespaceName;
     yield* liveNamespacePaths(view, { id: globalNamespaceId, path: `${globalNamespaceName}.` });
   }
-  const { start, end } = childRowRange(parent.id);
+  const { start, end } = childNamespacesRange(parent.id);
   for (const [key, bytes] of view.range(start, end)) {
     const { id, isRemoved } = decodeNamespace(bytes);
     if (isRemoved) continue;
-    const path = parent.path + childName(key);
+    const path = parent.path + namespaceNameFromKey(key);
     yield path;
     yield* liveNamespacePaths(view, { id, path: `${path}.` });
   }
 }
 
 /** Returns the paths of all live namespaces, by their ids. */
-export function namespacePaths(view: ReadView): Map<number, string> {
+export function namespacePathsById(view: ReadView): Map<number, string> {
   const paths = new Map([[globalNamespaceId, globalNamespaceName]]);
   const add = (parentId: number, before: string): void => {
-    const { start, end } = childRowRange(parentId);
+    const { start, end } = childNamespacesRange(parentId);
     for (const [key, bytes] of view.range(start, end)) {
       const { id, isRemoved } = decodeNamespace(bytes);
       if (isRemoved) continue;
-      const path = before + childName(key);
+      const path = before + namespaceNameFromKey(key);
       paths.set(id, path);
       add(id, `${path}.`);
     }
@@ -167,8 +171,8 @@ export function namespacePaths(view: ReadView): Map<number, string> {
 
 /** Moves a namespace, with everything in and below it, to another path. */
 export function moveNamespace(tx: Transaction, from: string, to: string): void {
-  const source = parsePath(from);
-  const target = parsePath(to);
+  const source = parseNamespacePath(from);
+  const target = parseNamespacePath(to);
   refuseDefault(from, "move");
   const row = lookup(tx, from, source);
   if (row === undefined) throw noSuchNamespaceError(from);
@@ -177,17 +181,18 @@ export function moveNamespace(tx: Transaction, from: string, to: string): void {
     throw invalidNamespaceError(to, `Cannot move namespace '${from}' into itself: '${to}'`);
   }
   const isDeeper = target.length > source.length;
-  if (isDeeper && !fitsInto(tx, row.id, DEPTH_MAX - target.length)) throw namespaceTooDeepError(to);
+  if (isDeeper && !fitsInto(tx, row.id, NAMESPACE_DEPTH_MAX - target.length))
+    throw namespaceTooDeepError(to);
   const parentId = ensure(tx, target.slice(0, -1));
   tx.delete(rowKey(tx, source));
-  tx.put(childKey(parentId, target.at(-1) as string), encodeNamespace(row));
+  tx.put(childNamespaceKey(parentId, target.at(-1) as string), encodeNamespace(row));
 }
 
 /**
  * Marks a namespace, and thereby its descendants, as removed. purgeNamespace() deletes the data.
  */
 export function removeNamespace(tx: Transaction, path: string): void {
-  const names = parsePath(path);
+  const names = parseNamespacePath(path);
   refuseDefault(path, "remove");
   const row = lookup(tx, path, names);
   if (row === undefined) throw noSuchNamespaceError(path);
@@ -211,7 +216,7 @@ export interface PurgeOptions {
  * limit was reached, in which case the caller must call it again.
  */
 export function purgeNamespace(tx: Transaction, path: string, options: PurgeOptions): boolean {
-  const names = parsePath(path);
+  const names = parseNamespacePath(path);
   refuseDefault(path, "purge");
   const { row, isRemoved } = walk(tx, names);
   if (row === undefined) throw noSuchNamespaceError(path);
@@ -219,7 +224,7 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
     throw invalidNamespaceError(path, `Namespace '${path}' must be logically removed before purge`);
   }
   if (purgeBelow(tx, row.id, options) === 0) return false;
-  for (const each of idsIncludingDatabases(row.id)) purgeData(tx, each, options);
+  for (const each of namespaceAndDatabaseIds(row.id)) purgeData(tx, each, options);
   tx.delete(rowKey(tx, names));
   return true;
 }
@@ -229,13 +234,13 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
  */
 function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): number {
   const { limit } = options;
-  const { start, end } = childRowRange(parentId);
+  const { start, end } = childNamespacesRange(parentId);
   let left = limit;
   for (const [key, bytes] of tx.range(start, end, { limit })) {
     const { id } = decodeNamespace(bytes);
     left = purgeBelow(tx, id, { ...options, limit: left });
     if (left === 0) return 0;
-    for (const each of idsIncludingDatabases(id)) purgeData(tx, each, options);
+    for (const each of namespaceAndDatabaseIds(id)) purgeData(tx, each, options);
     tx.delete(key);
     if (--left === 0) return 0;
   }
@@ -293,7 +298,7 @@ function walk(
 
 function child(view: ReadView, parentId: number, name: string): NamespaceRow | undefined {
   if (parentId === ROOT_PARENT_ID && name === globalNamespaceName) return globalRow;
-  const bytes = view.get(childKey(parentId, name));
+  const bytes = view.get(childNamespaceKey(parentId, name));
   return bytes === undefined ? undefined : decodeNamespace(bytes);
 }
 
@@ -306,8 +311,8 @@ function ensure(tx: Transaction, names: readonly string[]): number {
   for (const name of names) {
     let row = child(tx, parentId, name);
     if (row === undefined) {
-      row = { id: takeId(tx), isRemoved: false };
-      tx.put(childKey(parentId, name), encodeNamespace(row));
+      row = { id: allocateId(tx), isRemoved: false };
+      tx.put(childNamespaceKey(parentId, name), encodeNamespace(row));
     }
     parentId = row.id;
   }
@@ -317,10 +322,10 @@ function ensure(tx: Transaction, names: readonly string[]): number {
 /** Returns the row key of a namespace that exists. */
 function rowKey(tx: Transaction, names: readonly string[]): Key {
   const parentId = ensure(tx, names.slice(0, -1));
-  return childKey(parentId, names.at(-1) as string);
+  return childNamespaceKey(parentId, names.at(-1) as string);
 }
 
-function takeId(tx: Transaction): number {
+function allocateId(tx: Transaction): number {
   const id = nextNamespaceId(tx);
   if (id >= BASE_NAMESPACE_IDS_END) {
     throw new CronosError(
@@ -328,20 +333,20 @@ function takeId(tx: Transaction): number {
       `Cannot create more than ${BASE_NAMESPACE_IDS_END} namespaces`,
     );
   }
-  tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);
+  tx.reserve(nextNamespaceIdKey, 4).writeUInt32LE(id + 1, 0);
   return id;
 }
 
 /** Returns the id that the next namespace will get. All lower ids have been assigned. */
 export function nextNamespaceId(view: ReadView): number {
-  const bytes = view.get(nextIdKey);
+  const bytes = view.get(nextNamespaceIdKey);
   if (bytes === undefined) return FIRST_ID;
   return Buffer.from(bytes.buffer, bytes.byteOffset, 4).readUInt32LE(0);
 }
 
 /** Returns whether the namespace `id` has at most `levels` levels of descendants. */
 function fitsInto(view: ReadView, id: number, levels: number): boolean {
-  const { start, end } = childRowRange(id);
+  const { start, end } = childNamespacesRange(id);
   for (const [, bytes] of view.range(start, end)) {
     if (levels === 0 || !fitsInto(view, decodeNamespace(bytes).id, levels - 1)) return false;
   }

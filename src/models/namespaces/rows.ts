@@ -18,10 +18,10 @@ import {
   encodeKeyU8,
 } from "../../base/key.ts";
 
-export const childRowPrefix: Key = `N${encodeKeyU8(1)}`;
+export const namespaceRowPrefix: Key = `N${encodeKeyU8(1)}`;
 const NAME_AT = 6;
 
-export const nextIdKey: Key = `N${encodeKeyU8(0)}`;
+export const nextNamespaceIdKey: Key = `N${encodeKeyU8(0)}`;
 
 /** The parent id of top-level namespaces. */
 export const ROOT_PARENT_ID = 0xffffffff;
@@ -35,17 +35,17 @@ export interface NamespaceRow {
   readonly isRemoved: boolean;
 }
 
-export function childKey(parentId: number, name: string): Key {
-  return childRowPrefix + encodeKeyU32(parentId) + keyFromBytes(Buffer.from(name, "utf8"));
+export function childNamespaceKey(parentId: number, name: string): Key {
+  return namespaceRowPrefix + encodeKeyU32(parentId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 
 /** Bounds of the rows of a namespace's children. */
-export function childRowRange(parentId: number): { readonly start: Key; readonly end: Key } {
-  const start = childRowPrefix + encodeKeyU32(parentId);
+export function childNamespacesRange(parentId: number): { readonly start: Key; readonly end: Key } {
+  const start = namespaceRowPrefix + encodeKeyU32(parentId);
   return { start, end: keyAfterPrefix(start) as Key };
 }
 
-export function childName(key: Key): string {
+export function namespaceNameFromKey(key: Key): string {
   return keyToBytes(key.slice(NAME_AT)).toString("utf8");
 }
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { segmentsToMerge } from "./segments-to-merge.ts";
+import { selectSegmentsToMerge } from "./segments-to-merge.ts";
 
-test("segmentsToMerge() takes the smallest class that is full, and all smaller segments", () => {
+test("selectSegmentsToMerge() takes the smallest class that is full, and all smaller segments", () => {
   const cases: readonly (readonly [sizes: number[], merged: number[]])[] = [
     [[], []],
     [[5, 6, 7], []],
@@ -22,7 +22,7 @@ test("segmentsToMerge() takes the smallest class that is full, and all smaller s
   ];
   for (const [sizes, merged] of cases) {
     assert.deepEqual(
-      segmentsToMerge(sizes, 4, (size) => size),
+      selectSegmentsToMerge(sizes, 4, (size) => size),
       merged,
       String(sizes),
     );

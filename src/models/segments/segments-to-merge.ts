@@ -6,14 +6,14 @@
  * Returns the segments of the smallest full tier and of all smaller tiers, or an empty array if no
  * tier is full.
  */
-export function segmentsToMerge<Segment>(
+export function selectSegmentsToMerge<Segment>(
   segments: readonly Segment[],
   count: number,
   sizeOf: (segment: Segment) => number,
 ): readonly Segment[] {
   const classes = segments.map((one) => Math.floor(Math.log2(sizeOf(one)) / Math.log2(count)));
   const ascending = [...classes].sort((a, b) => a - b);
-  const chosen = ascending.find((size, place) => ascending[place + count - 1] === size);
+  const chosen = ascending.find((size, index) => ascending[index + count - 1] === size);
   if (chosen === undefined) return [];
-  return segments.filter((_, place) => (classes[place] as number) <= chosen);
+  return segments.filter((_, index) => (classes[index] as number) <= chosen);
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   addDecimals,
-  decimalText,
+  formatDecimal,
   decodeDecimal128,
   encodeDecimal128,
   parseDecimal,
@@ -34,7 +34,7 @@ for (const [text, hex, shown] of encodings) {
   test(`encodeDecimal128() of ${text.slice(0, 20)} is decimal128, shown in plain digits`, () => {
     const bytes = encodeDecimal128(parseDecimal(text));
     assert.equal(Buffer.from(bytes.toReversed()).toString("hex"), hex);
-    assert.equal(decimalText(decodeDecimal128(bytes)), shown);
+    assert.equal(formatDecimal(decodeDecimal128(bytes)), shown);
   });
 }
 
@@ -55,8 +55,8 @@ const sums: readonly (readonly [string, string, string])[] = [
 for (const [a, b, sum] of sums) {
   test(`addDecimals() of ${a.slice(0, 40)} and ${b} is exact, then rounded half to even`, () => {
     const both = [parseDecimal(a), parseDecimal(b)] as const;
-    assert.equal(decimalText(decodeDecimal128(encodeDecimal128(addDecimals(...both)))), sum);
-    assert.equal(decimalText(addDecimals(...both)).length >= sum.length, true);
+    assert.equal(formatDecimal(decodeDecimal128(encodeDecimal128(addDecimals(...both)))), sum);
+    assert.equal(formatDecimal(addDecimals(...both)).length >= sum.length, true);
   });
 }
 
@@ -107,7 +107,7 @@ test("decimals round-trip for any digits and exponent", () => {
     fc.property(aDecimal, (decimal) => {
       const decoded = decodeDecimal128(encodeDecimal128(decimal));
       assert.deepEqual({ ...decoded }, { ...decimal });
-      const text = decimalText(decoded);
+      const text = formatDecimal(decoded);
       if (decimal.exponent <= 0) assert.deepEqual({ ...parseDecimal(text) }, { ...decimal });
       else assert.equal(BigInt(text), decimal.coefficient * 10n ** BigInt(decimal.exponent));
     }),

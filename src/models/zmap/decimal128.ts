@@ -72,7 +72,7 @@ export function decodeDecimal128(bytes: Buffer): Decimal {
 }
 
 /** Formats a decimal, by default without an exponent ("-0.05", "1500"). Trailing zeros are kept. */
-export function decimalText(
+export function formatDecimal(
   { coefficient, exponent }: Decimal,
   notation = formatPlainNotation,
 ): string {
@@ -90,7 +90,7 @@ function fitted(decimal: Decimal): FiniteDecimal {
     significantDigits(result) !==
       significantDigits(decimalFromBigInt(coefficient, DECIMAL128_EXPONENT_MIN));
   if (result.kind === "finite" && !isUnderflow) return result;
-  const shown = decimalText(decimal, formatScientificNotation);
+  const shown = formatDecimal(decimal, formatScientificNotation);
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Exponent is out of range for Decimal128 encoding of ${shown}`,

@@ -21,7 +21,11 @@ const POSITION_BYTES = 8;
 const STEP_BYTES = 4096;
 
 /** Estimates the bytes of the keys and values with begin <= key < end, rounded down to 4 KiB. */
-export function estimateSize(view: ReadView, space: ZMapKeyspace, range: ZMapKeyRange): number {
+export function estimateZMapRangeBytes(
+  view: ReadView,
+  space: ZMapKeyspace,
+  range: ZMapKeyRange,
+): number {
   const sample: Key[] = [];
   let bytes = 0;
   let count = 0;
@@ -45,7 +49,7 @@ function extrapolationFactor(sample: readonly Key[], at: Key, last: Key): number
   while (same < first.length && first[same] === last[same]) same++;
   const keys = [...sample, at, last].map((key) => key.slice(same, same + POSITION_BYTES));
   const digits = [...new Set(keys.join(""))].sort();
-  const place = (key: Key): number => {
+  const keyPosition = (key: Key): number => {
     let number = 0;
     for (let index = same; index < same + POSITION_BYTES; index++) {
       const digit = index < key.length ? digits.indexOf(key.charAt(index)) + 1 : 0;
@@ -53,8 +57,8 @@ function extrapolationFactor(sample: readonly Key[], at: Key, last: Key): number
     }
     return number;
   };
-  const done = place(at) - place(first);
-  return done <= 0 ? 1 : Math.max(1, (place(last) - place(first)) / done);
+  const done = keyPosition(at) - keyPosition(first);
+  return done <= 0 ? 1 : Math.max(1, (keyPosition(last) - keyPosition(first)) / done);
 }
 
 function lastKey(view: ReadView, space: ZMapKeyspace, range: ZMapKeyRange): Key | undefined {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
-import { createMutation } from "./mutations.ts";
+import { createAtomicMutation } from "./mutations.ts";
 import type { MutationKind } from "./mutations.ts";
 import { VALUE_BYTES_MAX } from "./zmap.ts";
 
@@ -48,28 +48,28 @@ const toHex = (value: Uint8Array | undefined) =>
   value === undefined ? "none" : Buffer.from(value).toString("hex");
 
 for (const [kind, old, param, result] of cases) {
-  test(`createMutation() ${kind} of ${old} by ${param} is ${result}`, () => {
-    const value = createMutation(kind, Buffer.from(param, "hex"))(fromHex(old), stamp);
+  test(`createAtomicMutation() ${kind} of ${old} by ${param} is ${result}`, () => {
+    const value = createAtomicMutation(kind, Buffer.from(param, "hex"))(fromHex(old), stamp);
     assert.equal(toHex(value), result);
   });
 }
 
-test("createMutation() SET_VERSIONSTAMPED_VALUE puts the stamp where the last four bytes say", () => {
+test("createAtomicMutation() SET_VERSIONSTAMPED_VALUE puts the stamp where the last four bytes say", () => {
   const param = Buffer.concat([Buffer.alloc(12, 0x11), Buffer.from([1, 0, 0, 0])]);
-  const value = createMutation("SET_VERSIONSTAMPED_VALUE", param)(undefined, stamp);
+  const value = createAtomicMutation("SET_VERSIONSTAMPED_VALUE", param)(undefined, stamp);
   assert.equal(toHex(value), `11${"aa".repeat(10)}11`);
 });
 
-test("createMutation() SET_VERSIONSTAMPED_VALUE refuses a parameter without space for the stamp", () => {
+test("createAtomicMutation() SET_VERSIONSTAMPED_VALUE refuses a parameter without space for the stamp", () => {
   for (const param of [Buffer.alloc(0), Buffer.alloc(13), Buffer.alloc(14, 1)]) {
     assert.throws(
-      () => createMutation("SET_VERSIONSTAMPED_VALUE", param),
+      () => createAtomicMutation("SET_VERSIONSTAMPED_VALUE", param),
       (error) => isCronosError(error, "INVALID_ARGUMENT"),
     );
   }
 });
 
-test("createMutation() APPEND_IF_FITS leaves a value that would become too large", () => {
+test("createAtomicMutation() APPEND_IF_FITS leaves a value that would become too large", () => {
   const old = Buffer.alloc(VALUE_BYTES_MAX);
-  assert.equal(createMutation("APPEND_IF_FITS", Buffer.from("x"))(old, stamp), old);
+  assert.equal(createAtomicMutation("APPEND_IF_FITS", Buffer.from("x"))(old, stamp), old);
 });

@@ -40,7 +40,7 @@ const POSITION_BYTES = 4;
  * Returns a function that computes the new value from the old. Throws INVALID_ARGUMENT for a bad
  * parameter.
  */
-export function createMutation(kind: MutationKind, param: Uint8Array): MergeFunction {
+export function createAtomicMutation(kind: MutationKind, param: Uint8Array): MergeFunction {
   switch (kind) {
     case "ADD":
       return (old) => addIntegers(old, param);

@@ -7,9 +7,9 @@ import {
   encodeD128,
   encodeF64,
   encodeI64,
-  incrementD128,
-  incrementF64,
-  incrementI64,
+  createD128Incrementer,
+  createF64Incrementer,
+  createI64Incrementer,
   parseF64,
   parseI64,
 } from "./numbers.ts";
@@ -22,13 +22,16 @@ test("I64 values are little-endian; a sum beyond 64 bits is refused", () => {
     [1n, 2n ** 63n - 1n],
     [-1n, -(2n ** 63n)],
   ] as const) {
-    const increment = incrementI64(delta);
+    const increment = createI64Incrementer(delta);
     assert.throws(() => increment(encodeI64(value)), /increment or decrement would overflow/);
     assert.equal(decodeI64(increment(encodeI64(value - delta))), value);
   }
   const text = Buffer.from("text");
-  assert.throws(() => incrementI64(1n)(text), /Invalid stored value: expected 8-byte two's-compl/);
-  assert.deepEqual(incrementI64(-5n)(undefined), encodeI64(-5n));
+  assert.throws(
+    () => createI64Incrementer(1n)(text),
+    /Invalid stored value: expected 8-byte two's-compl/,
+  );
+  assert.deepEqual(createI64Incrementer(-5n)(undefined), encodeI64(-5n));
 });
 
 test("decode functions name the format that a value does not have", () => {
@@ -45,8 +48,8 @@ test("decode functions name the format that a value does not have", () => {
     () => decodeD128(value),
     invalid("Invalid stored value: expected 16-byte Decimal128 (IEEE-754 BID)"),
   );
-  assert.throws(() => incrementF64(1)(value), /IEEE-754 double/);
-  assert.throws(() => incrementD128("1")(value), /IEEE-754 BID/);
+  assert.throws(() => createF64Incrementer(1)(value), /IEEE-754 double/);
+  assert.throws(() => createD128Incrementer("1")(value), /IEEE-754 BID/);
 });
 
 test("parseI64() takes integers of 64 bits only", () => {
@@ -59,13 +62,16 @@ test("parseI64() takes integers of 64 bits only", () => {
 
 test("F64 values are finite and never minus zero", () => {
   assert.ok(Object.is(decodeF64(encodeF64(-0)), 0));
-  assert.ok(Object.is(decodeF64(incrementF64(-1.5)(encodeF64(1.5))), 0));
+  assert.ok(Object.is(decodeF64(createF64Incrementer(-1.5)(encodeF64(1.5))), 0));
   assert.throws(() => encodeF64(parseF64("NaN")), /Invalid value: must be a finite/);
-  assert.throws(() => incrementF64(parseF64("-inf")), /Invalid delta: value must be a finite/);
+  assert.throws(
+    () => createF64Incrementer(parseF64("-inf")),
+    /Invalid delta: value must be a finite/,
+  );
   assert.throws(() => encodeF64(parseF64("1e999")), /finite/);
   const large = encodeF64(Number.MAX_VALUE);
   assert.throws(
-    () => incrementF64(Number.MAX_VALUE)(large),
+    () => createF64Incrementer(Number.MAX_VALUE)(large),
     invalid("Resulting value is not a finite IEEE-754 double (overflow or invalid operation)"),
   );
 });
@@ -79,8 +85,8 @@ test("parseF64() rejects text that is not a number", () => {
 
 test("D128 increments keep the scale", () => {
   let value = encodeD128("0");
-  const add = incrementD128("2.5");
+  const add = createD128Incrementer("2.5");
   for (let count = 0; count < 10; count++) value = Buffer.from(add(value));
   assert.equal(decodeD128(value), "25.0");
-  assert.equal(decodeD128(incrementD128("1.20")(undefined)), "1.20");
+  assert.equal(decodeD128(createD128Incrementer("1.20")(undefined)), "1.20");
 });

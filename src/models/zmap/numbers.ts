@@ -9,14 +9,14 @@ import { isInt64 } from "../../base/bigints.ts";
 import { CronosError } from "../../base/errors.ts";
 import {
   addDecimals,
-  decimalText,
+  formatDecimal,
   decodeDecimal128,
   encodeDecimal128,
   parseDecimal,
 } from "./decimal128.ts";
 
 /** A function that adds a fixed amount to the stored value. A missing value counts as zero. */
-export type Increment = (old: Uint8Array | undefined) => Uint8Array;
+export type ValueIncrementer = (old: Uint8Array | undefined) => Uint8Array;
 
 const realNumber = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/;
 const notFinite = /^[+-]?(?:nan|inf(?:inity)?)$/i;
@@ -32,7 +32,7 @@ export function decodeI64(value: Uint8Array): bigint {
   return sized(value, 8, "8-byte two's-complement int64").readBigInt64LE();
 }
 
-export function incrementI64(delta: bigint): Increment {
+export function createI64Incrementer(delta: bigint): ValueIncrementer {
   return (old) => {
     const sum = (old === undefined ? 0n : decodeI64(old)) + delta;
     if (isInt64(sum)) return encodeI64(sum);
@@ -62,7 +62,7 @@ export function decodeF64(value: Uint8Array): number {
   return sized(value, 8, "8-byte IEEE-754 double").readDoubleLE();
 }
 
-export function incrementF64(delta: number): Increment {
+export function createF64Incrementer(delta: number): ValueIncrementer {
   if (!Number.isFinite(delta)) {
     throw invalid("Invalid delta: value must be a finite IEEE-754 double");
   }
@@ -77,7 +77,7 @@ export function incrementF64(delta: number): Increment {
 
 /**
  * Parses a float. Non-finite values are accepted here and rejected by encodeF64() and
- * incrementF64().
+ * createF64Incrementer().
  */
 export function parseF64(text: string): number {
   if (realNumber.test(text)) return Number(text);
@@ -91,10 +91,10 @@ export function encodeD128(text: string): Buffer {
 
 /** Returns the value in plain digits, without an exponent. Throws INVALID_ARGUMENT. */
 export function decodeD128(value: Uint8Array): string {
-  return decimalText(decodeDecimal128(sized(value, 16, "16-byte Decimal128 (IEEE-754 BID)")));
+  return formatDecimal(decodeDecimal128(sized(value, 16, "16-byte Decimal128 (IEEE-754 BID)")));
 }
 
-export function incrementD128(text: string): Increment {
+export function createD128Incrementer(text: string): ValueIncrementer {
   const delta = parseDecimal(text);
   return (old) => {
     if (old === undefined) return encodeDecimal128(delta);

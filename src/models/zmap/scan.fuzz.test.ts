@@ -7,13 +7,19 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { RowStore } from "../../../test/support/row-store.ts";
 import type { Key } from "../../base/key.ts";
-import { SHORT_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
-import { keySelectors, selectKey } from "./scan.ts";
+import { UNHASHED_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
+import { keySelectors, resolveKeySelector } from "./scan.ts";
 import type { KeySelector, ZMapKeyRange } from "./scan.ts";
-import { zdel, zdelRange, zget, zgetRange, zset } from "./zmap.ts";
+import {
+  deleteZMapKey,
+  deleteZMapRange,
+  getZMapValue,
+  getZMapRange,
+  setZMapValue,
+} from "./zmap.ts";
 import type { RangeReadRequest } from "./zmap.ts";
 
-const beginning = "m".repeat(SHORT_KEY_BYTES_MAX - 1);
+const beginning = "m".repeat(UNHASHED_KEY_BYTES_MAX - 1);
 const shortKey = fc.string({ unit: fc.constantFrom("a", "b", "\0", "\xff"), maxLength: 3 });
 const longKey = fc
   .string({ unit: fc.constantFrom("m", "n", "\0", "\xff"), maxLength: 4 })
@@ -66,15 +72,15 @@ test("zmap: writes and reads agree with a sorted list", () => {
         for (const write of writes) apply(store, space, { write, model });
         const entries = [...model].sort(([a], [b]) => (a < b ? -1 : 1));
         for (const read of reads) {
-          const found = zgetRange(store, space, read);
+          const found = getZMapRange(store, space, read);
           const texts = found.map(({ key, value }) => [key, Buffer.from(value).toString()]);
           assert.deepEqual(texts, expectedRange(entries, read));
         }
         for (const selector of keySelectors) {
-          const found = selectKey(store, space, { key: probe, selector });
+          const found = resolveKeySelector(store, space, { key: probe, selector });
           assert.equal(found, select(entries, probe, selector));
         }
-        const value = zget(store, space, probe);
+        const value = getZMapValue(store, space, probe);
         assert.equal(value && Buffer.from(value).toString(), model.get(probe));
       },
     ),
@@ -87,7 +93,7 @@ function set(
   space: ZMapKeyspace,
   { key, value }: { key: Key; value: string },
 ): void {
-  store.run((tx) => zset(tx, space, { key, value: Buffer.from(value) }));
+  store.run((tx) => setZMapValue(tx, space, { key, value: Buffer.from(value) }));
 }
 
 function apply(
@@ -99,10 +105,10 @@ function apply(
     set(store, space, write);
     model.set(write.key, write.value);
   } else if (write.kind === "delete") {
-    store.run((tx) => zdel(tx, space, write.key));
+    store.run((tx) => deleteZMapKey(tx, space, write.key));
     model.delete(write.key);
   } else {
-    store.run((tx) => zdelRange(tx, space, write));
+    store.run((tx) => deleteZMapRange(tx, space, write));
     const { begin = "", end } = write;
     for (const key of model.keys()) {
       if (key >= begin && (end === undefined || key < end)) model.delete(key);

@@ -6,8 +6,8 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { longKeyGroupOf, isLongRow, readEntry } from "./rows.ts";
-import type { ZEntry, ZMapKeyspace } from "./rows.ts";
+import { rowKeyWithoutHash, hasHashedRowKey, decodeZMapEntry } from "./rows.ts";
+import type { DecodedZMapEntry, ZMapKeyspace } from "./rows.ts";
 
 /** The keys with begin <= key < end. An undefined bound leaves that side open. */
 export interface ZMapKeyRange {
@@ -30,25 +30,25 @@ export function* scanZMap(
   view: ReadView,
   space: ZMapKeyspace,
   options: ZMapKeyRange & { readonly reverse?: boolean },
-): Iterable<ZEntry> {
+): Iterable<DecodedZMapEntry> {
   const { begin = "", end, reverse = false } = options;
   if (end !== undefined && begin >= end) return;
   const until = end === undefined ? space.end : space.until(end);
-  let group: ZEntry[] = [];
+  let group: DecodedZMapEntry[] = [];
   let groupKey: Key | undefined;
   for (const [row, bytes] of view.range(space.from(begin), until, { reverse })) {
-    const long = isLongRow(row);
-    if (groupKey !== undefined && (!long || longKeyGroupOf(row) !== groupKey)) {
+    const long = hasHashedRowKey(row);
+    if (groupKey !== undefined && (!long || rowKeyWithoutHash(row) !== groupKey)) {
       yield* sorted(group, reverse);
       group = [];
       groupKey = undefined;
     }
-    const entry = readEntry(row, bytes);
+    const entry = decodeZMapEntry(row, bytes);
     // Check the bounds again: long keys are truncated in row keys, so the scan can return some just
     // outside the range.
     if (entry.key < begin || (end !== undefined && entry.key >= end)) continue;
     if (long) {
-      groupKey = longKeyGroupOf(row);
+      groupKey = rowKeyWithoutHash(row);
       group.push(entry);
     } else {
       yield entry;
@@ -65,7 +65,7 @@ export interface KeySelectorQuery {
 }
 
 /** Resolves a selector to a key. Returns undefined if no key matches. */
-export function selectKey(
+export function resolveKeySelector(
   view: ReadView,
   space: ZMapKeyspace,
   selected: KeySelectorQuery,
@@ -80,16 +80,16 @@ export function scanRangeForSelector({
   selector,
   within = {},
 }: KeySelectorQuery): ZMapKeyRange & { readonly reverse: boolean } {
-  const behind = `${key}\0`;
+  const successorKey = `${key}\0`;
   switch (selector) {
     case "first_greater_or_equal":
       return { ...within, begin: key, reverse: false };
     case "first_greater_than":
-      return { ...within, begin: behind, reverse: false };
+      return { ...within, begin: successorKey, reverse: false };
     case "last_less_than":
       return { ...within, end: key, reverse: true };
     case "last_less_or_equal":
-      return { ...within, end: behind, reverse: true };
+      return { ...within, end: successorKey, reverse: true };
   }
 }
 
@@ -108,7 +108,7 @@ export interface RangeWithSelectors extends ZMapKeyRange {
 /**
  * Resolves both selectors to a half-open range. Returns undefined if the end selector finds no key.
  */
-export function selectRange(
+export function resolveRangeSelectors(
   view: ReadView,
   space: ZMapKeyspace,
   range: RangeWithSelectors,
@@ -130,10 +130,10 @@ export function selectRange(
 function boundOf(view: ReadView, space: ZMapKeyspace, selected: KeySelectorQuery): Key | undefined {
   if (selected.selector === "first_greater_or_equal") return selected.key;
   if (selected.selector === "first_greater_than") return `${selected.key}\0`;
-  return selectKey(view, space, selected);
+  return resolveKeySelector(view, space, selected);
 }
 
-function sorted(group: ZEntry[], reverse: boolean): ZEntry[] {
+function sorted(group: DecodedZMapEntry[], reverse: boolean): DecodedZMapEntry[] {
   group.sort((a, b) => (a.key < b.key ? -1 : 1));
   return reverse ? group.toReversed() : group;
 }

@@ -7,9 +7,9 @@ import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { isLongKey, readEntry, encodeRowValue, decodeRowValue } from "./rows.ts";
-import type { ZEntry, ZMapKeyspace } from "./rows.ts";
-import { scanZMap, selectRange } from "./scan.ts";
+import { needsKeyHashing, decodeZMapEntry, encodeRowValue, decodeRowValue } from "./rows.ts";
+import type { DecodedZMapEntry, ZMapKeyspace } from "./rows.ts";
+import { scanZMap, resolveRangeSelectors } from "./scan.ts";
 import type { RangeWithSelectors, ZMapKeyRange } from "./scan.ts";
 
 /** Longest key and value, in bytes. */
@@ -19,13 +19,17 @@ export const VALUE_BYTES_MAX = 16 * 1024 * 1024;
 /** Default limit of a range read. */
 export const RANGE_LIMIT_DEFAULT = 100;
 
-export function zget(view: ReadView, space: ZMapKeyspace, key: Key): Uint8Array | undefined {
+export function getZMapValue(
+  view: ReadView,
+  space: ZMapKeyspace,
+  key: Key,
+): Uint8Array | undefined {
   const bytes = view.get(space.row(key));
   return bytes === undefined ? undefined : decodeRowValue(key, bytes);
 }
 
 /** Stores a copy of the value. Throws TOO_LARGE. */
-export function zset(
+export function setZMapValue(
   tx: Transaction,
   space: ZMapKeyspace,
   { key, value }: { readonly key: Key; readonly value: Uint8Array },
@@ -35,12 +39,12 @@ export function zset(
   tx.put(space.row(key), encodeRowValue(key, value));
 }
 
-export function zdel(tx: Transaction, space: ZMapKeyspace, key: Key): void {
+export function deleteZMapKey(tx: Transaction, space: ZMapKeyspace, key: Key): void {
   tx.delete(space.row(key));
 }
 
 /** Deletes begin <= key < end. */
-export function zdelRange(
+export function deleteZMapRange(
   tx: Transaction,
   space: ZMapKeyspace,
   { begin = "", end }: ZMapKeyRange,
@@ -50,8 +54,8 @@ export function zdelRange(
   let until = end === undefined ? space.end : space.until(end);
   // Long keys that share a long bound's prefix may be on either side of it, so check them
   // individually.
-  if (isLongKey(begin)) from = deleteEdge(tx, space, { edge: begin, begin, end }).after;
-  if (end !== undefined && isLongKey(end)) {
+  if (needsKeyHashing(begin)) from = deleteEdge(tx, space, { edge: begin, begin, end }).after;
+  if (end !== undefined && needsKeyHashing(end)) {
     until = deleteEdge(tx, space, { edge: end, begin, end }).before;
   }
   if (from < until) tx.deleteRange(from, until);
@@ -68,7 +72,7 @@ export interface ZMapModification {
  * Applies `change` to the value through Transaction.modify(). A result of undefined deletes the
  * key.
  */
-export function zmodifyWithoutRead(
+export function modifyZMapValueWithoutRead(
   tx: Transaction,
   space: ZMapKeyspace,
   { key, change, heldBytes = 0 }: ZMapModification,
@@ -87,10 +91,10 @@ export function zmodifyWithoutRead(
 }
 
 /**
- * Reads, changes and writes a value. Unlike with zmodifyWithoutRead(), an error is thrown now
- * instead of at commit.
+ * Reads, changes and writes a value. Unlike with modifyZMapValueWithoutRead(), an error is thrown
+ * now instead of at commit.
  */
-export function zreadModifyWrite(
+export function readModifyWriteZMapValue(
   tx: Transaction,
   space: ZMapKeyspace,
   update: {
@@ -99,7 +103,7 @@ export function zreadModifyWrite(
   },
 ): void {
   const { key, change } = update;
-  zset(tx, space, { key, value: change(zget(tx, space, key)) });
+  setZMapValue(tx, space, { key, value: change(getZMapValue(tx, space, key)) });
 }
 
 export interface RangeReadRequest extends RangeWithSelectors {
@@ -108,10 +112,14 @@ export interface RangeReadRequest extends RangeWithSelectors {
 }
 
 /** Entries of a range, both ends included unless selectors say otherwise. */
-export function zgetRange(view: ReadView, space: ZMapKeyspace, read: RangeReadRequest): ZEntry[] {
+export function getZMapRange(
+  view: ReadView,
+  space: ZMapKeyspace,
+  read: RangeReadRequest,
+): DecodedZMapEntry[] {
   const { limit = RANGE_LIMIT_DEFAULT, reverse = false } = read;
-  const range = selectRange(view, space, read);
-  const entries: ZEntry[] = [];
+  const range = resolveRangeSelectors(view, space, read);
+  const entries: DecodedZMapEntry[] = [];
   if (range === undefined || limit <= 0) return entries;
   for (const entry of scanZMap(view, space, { ...range, reverse })) {
     entries.push(entry);
@@ -132,7 +140,7 @@ function deleteEdge(
   const before = space.from(edge);
   const after = keyAfterPrefix(before) as Key;
   for (const [row, bytes] of tx.range(before, after)) {
-    const { key } = readEntry(row, bytes);
+    const { key } = decodeZMapEntry(row, bytes);
     if (key >= begin && (end === undefined || key < end)) tx.delete(row);
   }
   return { before, after };

@@ -21,7 +21,7 @@ interface Head {
   readonly id: Key;
 }
 
-export interface MergeOrder {
+export interface ShardResultSortOrder {
   /** The order in which each shard's results are sorted. */
   readonly order?: SortOrder | undefined;
   /**
@@ -40,7 +40,7 @@ const ID_BYTES_MAX = 1024;
 
 export function* mergeShardResults(
   parts: readonly Steps<Buffer>[],
-  { order, isReversed = false }: MergeOrder,
+  { order, isReversed = false }: ShardResultSortOrder,
 ): Steps<Buffer> {
   const sign = isReversed ? -1 : 1;
   const heads = new Heap<Head>((a, b) => {

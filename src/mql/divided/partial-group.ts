@@ -7,7 +7,7 @@ import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { StageSpec } from "../pipeline/parse-stages.ts";
 
-export interface PartialGroup {
+export interface ShardedGroupStagePlan {
   readonly onShards: BsonDocument;
   readonly combining: BsonArray;
 }
@@ -24,7 +24,7 @@ const combinedBy: ReadonlyMap<string, string> = new Map([
  * Splits a stage that has already been validated. Returns undefined if the stage needs all
  * documents in one process.
  */
-export function splitGroupStage({ name, argument }: StageSpec): PartialGroup | undefined {
+export function splitGroupStage({ name, argument }: StageSpec): ShardedGroupStagePlan | undefined {
   if (name === "$group") return split(argument as BsonDocument, []);
   const count = bsonDocumentFromFields({ $sum: 1 });
   if (name === "$sortByCount") {
@@ -36,7 +36,7 @@ export function splitGroupStage({ name, argument }: StageSpec): PartialGroup | u
   return split(bsonDocumentFromFields({ _id: null, count }), [named]);
 }
 
-function split(group: BsonDocument, following: BsonArray): PartialGroup | undefined {
+function split(group: BsonDocument, following: BsonArray): ShardedGroupStagePlan | undefined {
   const partial = new Map<string, BsonValue>([["_id", group.get("_id") ?? null]]);
   const combined = new Map<string, BsonValue>([["_id", "$_id"]]);
   const result = new Map(combined);

@@ -23,13 +23,13 @@ export interface ShardFindRequest {
   readonly limit?: number | undefined;
 }
 
-export interface FullFindRequest extends ShardFindRequest {
+export interface CrossShardFindRequest extends ShardFindRequest {
   readonly skip?: number | undefined;
   /** The only top-level fields that the caller reads. This is an alternative to `projection`. */
   readonly fields?: ReadonlySet<string> | undefined;
 }
 
-export interface SplitFind {
+export interface ShardedFindPlan {
   /** The request for each shard. */
   readonly part: ShardFindRequest;
   /** The parsed filter, from which ShardKey.slotsOf() selects the hash slots to query. */
@@ -41,7 +41,7 @@ const byDistance = bsonDocumentFromFields({
   distance: bsonDocumentFromFields({ $meta: "geoNearDistance" }),
 });
 
-export function splitFind(find: FullFindRequest, query: QueryContext): SplitFind {
+export function planShardedFind(find: CrossShardFindRequest, query: QueryContext): ShardedFindPlan {
   const { skip = 0, limit, fields } = find;
   const filter = compileFilter(find.filter ?? new Map(), query);
   const context = { ...query, filter };

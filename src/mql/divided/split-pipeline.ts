@@ -21,12 +21,12 @@ import { scoredDocument } from "../pipeline/stages/vector-search.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import { splitGroupStage } from "./partial-group.ts";
-import { splitFind } from "./split-find.ts";
-import type { ShardFindRequest, FullFindRequest } from "./split-find.ts";
+import { planShardedFind } from "./split-find.ts";
+import type { ShardFindRequest, CrossShardFindRequest } from "./split-find.ts";
 
 type Parts = readonly Steps<Buffer>[];
 
-export interface SplitPipeline {
+export interface ShardedPipelinePlan {
   /** The request for each shard. */
   readonly part: ShardFindRequest | { readonly pipeline: BsonArray };
   /** The parsed filter, from which ShardKey.slotsOf() selects the hash slots to query. */
@@ -35,7 +35,7 @@ export interface SplitPipeline {
   readonly merge: (parts: Parts, sources: PipelineSources) => Steps<Buffer>;
 }
 
-interface Halves extends Pick<SplitPipeline, "part"> {
+interface Halves extends Pick<ShardedPipelinePlan, "part"> {
   readonly input: (parts: Parts) => Steps<MqlDocument>;
   readonly rest: Pipeline;
 }
@@ -49,7 +49,10 @@ const independent: ReadonlySet<string> = new Set(
  * Returns undefined if the pipeline's input is not the collection's documents. Throws the same
  * errors as compilePipeline().
  */
-export function splitPipeline(stages: BsonArray, context: QueryContext): SplitPipeline | undefined {
+export function planShardedPipeline(
+  stages: BsonArray,
+  context: QueryContext,
+): ShardedPipelinePlan | undefined {
   const whole = compilePipeline(stages, context);
   const { start, end } = whole;
   if (start.kind !== "documents" && start.kind !== "vectors") return undefined;
@@ -77,7 +80,7 @@ function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext):
   if (group !== undefined) {
     const rest = compilePipeline([...group.combining, ...stages.slice(dependent + 1)], context);
     const pipeline = [...stages.slice(0, dependent), group.onShards];
-    return { part: { pipeline }, input: splitFind({}, context).merge, rest };
+    return { part: { pipeline }, input: planShardedFind({}, context).merge, rest };
   }
   const matched = first.findLastIndex(({ name }) => name === "$match") + 1;
   const count = next?.name === "$sort" ? dependent : matched;
@@ -85,12 +88,15 @@ function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext):
   // from them after the merge.
   const isScored = first[0]?.name === "$match" && hasTextSearch(first[0].argument);
   if (isScored || first.slice(0, count).every(({ name }) => name === "$match")) {
-    const start = whole.start as FullFindRequest;
-    const { part, merge } = splitFind(isScored ? { ...start, fields: undefined } : start, context);
+    const start = whole.start as CrossShardFindRequest;
+    const { part, merge } = planShardedFind(
+      isScored ? { ...start, fields: undefined } : start,
+      context,
+    );
     return { part, input: merge, rest: whole };
   }
   const rest = compilePipeline(stages.slice(count), context);
-  const { part, merge } = splitFind(rest.start as FullFindRequest, context);
+  const { part, merge } = planShardedFind(rest.start as CrossShardFindRequest, context);
   return { part: { pipeline: [...stages.slice(0, count), ...stagesOf(part)] }, input: merge, rest };
 }
 
@@ -113,7 +119,10 @@ function splitVectorSearch(
   const wrap = bsonDocumentFromFields({
     $replaceWith: bsonDocumentFromFields({ _id: "$_id", score, found: "$$ROOT" }),
   });
-  const { merge } = splitFind({ sort: bsonDocumentFromFields({ score: -1 }), limit }, context);
+  const { merge } = planShardedFind(
+    { sort: bsonDocumentFromFields({ score: -1 }), limit },
+    context,
+  );
   return {
     part: { pipeline: [search, wrap] },
     *input(parts) {

@@ -24,6 +24,9 @@ export interface CompiledAccumulator {
  * Returns whether the accumulator needs its input for this document. An unneeded input is not
  * evaluated, because evaluating it could throw.
  */
-export function needsInput(accumulator: ValueAccumulator, document: MqlDocument): boolean {
+export function accumulatorNeedsInput(
+  accumulator: ValueAccumulator,
+  document: MqlDocument,
+): boolean {
   return accumulator.isFull !== true && accumulator.needs?.(document) !== false;
 }

@@ -6,10 +6,10 @@ import type { QueryContext } from "../query-context.ts";
 import type { CompiledAccumulator } from "./accumulator.ts";
 import { compileTopOrBottom } from "./top-bottom-accumulators.ts";
 import { compileExpression, createRootScope } from "./compile-expression.ts";
-import { elementCountParameters, compileCountPerGroup } from "./element-count.ts";
+import { nAndInputParameterSpec, compileGroupElementLimit } from "./element-count.ts";
 import { parseParameters } from "./operator.ts";
 import { PercentileAccumulator, parsePercentileSpec } from "./percentile.ts";
-import { nValueAccumulators, valueAccumulators } from "./value-accumulators.ts";
+import { accumulatorFactoriesWithN, accumulatorFactories } from "./value-accumulators.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 
 /** Throws an mqlError if the accumulator is unknown or its argument is invalid. */
@@ -20,16 +20,18 @@ export function compileAccumulator(
 ): CompiledAccumulator {
   if (isArray(argument)) throw mqlError(40237, `The ${name} accumulator is a unary operator`);
   const { collation } = context;
-  const create = valueAccumulators.get(name);
+  const create = accumulatorFactories.get(name);
   if (create !== undefined) return ruleOf(argument, context, () => create(collation));
-  const createNumbered = nValueAccumulators.get(name);
+  const createNumbered = accumulatorFactoriesWithN.get(name);
   if (createNumbered !== undefined) {
     const given = parseParameters(
       argument,
       { name, scope: createRootScope(context) },
-      elementCountParameters,
+      nAndInputParameterSpec,
     );
-    const countOf = compileCountPerGroup(compileExpression(given.get("n") as BsonValue, context));
+    const countOf = compileGroupElementLimit(
+      compileExpression(given.get("n") as BsonValue, context),
+    );
     const input = given.get("input") as BsonValue;
     return ruleOf(input, context, (key) => createNumbered(countOf(key), collation));
   }

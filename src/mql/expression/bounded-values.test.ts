@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopNByKey, LastValues } from "./bounded-values.ts";
+import { TopNByKey, LastNValuesBuffer } from "./bounded-values.ts";
 
 test("TopNByKey keeps the values with the smallest keys, and ties in input order", () => {
   const chosen = new TopNByKey<number>(3, (a, b) => a - b);
@@ -19,11 +19,11 @@ test("TopNByKey keeps the values with the smallest keys, and ties in input order
   assert.equal(chosen.heldBytes, held);
 });
 
-test("LastValues keeps the last values in their order", () => {
-  const last = new LastValues(3);
+test("LastNValuesBuffer keeps the last values in their order", () => {
+  const last = new LastNValuesBuffer(3);
   for (let at = 1; at <= 7; at++) last.add(at);
   assert.deepEqual(last.values, [5, 6, 7]);
-  const few = new LastValues(3);
+  const few = new LastNValuesBuffer(3);
   few.add("x");
   assert.deepEqual(few.values, ["x"]);
 });

@@ -65,12 +65,12 @@ export class TopNByKey<Key> {
     if (low < this.#count) this.#insert(low, key, value);
   }
 
-  #insert(place: number, key: Key, value: BsonValue): void {
+  #insert(position: number, key: Key, value: BsonValue): void {
     const keys = this.#keys;
     const values = this.#values;
-    countCpuWork(16 + ((keys.length - place) >> 4));
-    keys.splice(place, 0, key);
-    values.splice(place, 0, value);
+    countCpuWork(16 + ((keys.length - position) >> 4));
+    keys.splice(position, 0, key);
+    values.splice(position, 0, value);
     this.#bytes += 2 * measureValueMemory(value);
     if (keys.length <= this.#count) return;
     keys.pop();
@@ -86,7 +86,7 @@ export class TopNByKey<Key> {
 }
 
 /** Keeps the last `count` values in a ring buffer. */
-export class LastValues {
+export class LastNValuesBuffer {
   readonly #count: number;
   readonly #ring: BsonValue[] = [];
   #next = 0;

@@ -11,10 +11,10 @@ import { checkFieldName } from "../pipeline/field-path.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import type { Expression } from "./expression.ts";
-import { compositeExpression, constantExpression } from "./operator.ts";
-import type { Operator } from "./operator.ts";
-import { expressionOperators, operatorCosts } from "./operators/operators.ts";
-import { compileReference } from "./references.ts";
+import { createCompositeExpression, constantExpression } from "./operator.ts";
+import type { OperatorCompiler } from "./operator.ts";
+import { expressionOperators, cpuCostByOperator } from "./operators/operators.ts";
+import { compileFieldOrVariableRef } from "./references.ts";
 import { ExpressionScope } from "./scope.ts";
 
 /** Throws an mqlError for an expression that is not valid. */
@@ -56,7 +56,8 @@ export function createRootScope(context: QueryContext): ExpressionScope {
 }
 
 function compile(value: BsonValue, scope: ExpressionScope): Expression {
-  if (typeof value === "string" && value.startsWith("$")) return compileReference(value, scope);
+  if (typeof value === "string" && value.startsWith("$"))
+    return compileFieldOrVariableRef(value, scope);
   if (isArray(value)) return compileArray(value, scope);
   return isDocument(value) ? compileDocument(value, scope) : constantExpression(value);
 }
@@ -64,7 +65,7 @@ function compile(value: BsonValue, scope: ExpressionScope): Expression {
 /** Compiles an array literal, in which missing values become null. */
 function compileArray(values: BsonArray, scope: ExpressionScope): Expression {
   const elements = values.map((value) => scope.compile(value));
-  return compositeExpression(elements, (document, variables) => {
+  return createCompositeExpression(elements, (document, variables) => {
     return elements.map((element) => element.evaluate(document, variables) ?? null);
   });
 }
@@ -81,7 +82,7 @@ function compileDocument(value: BsonDocument, scope: ExpressionScope): Expressio
     return [name, scope.compile(each)] as const;
   });
   const parts = fields.map(([, expression]) => expression);
-  return compositeExpression(parts, (document, variables) => {
+  return createCompositeExpression(parts, (document, variables) => {
     const result = new Map<string, BsonValue>();
     for (const [name, expression] of fields) {
       const each = expression.evaluate(document, variables);
@@ -99,10 +100,10 @@ function checkName(name: string): void {
 }
 
 function compileOperator(name: string, argument: BsonValue, scope: ExpressionScope): Expression {
-  const operator: Operator | undefined = expressionOperators.get(name);
+  const operator: OperatorCompiler | undefined = expressionOperators.get(name);
   if (operator === undefined) {
     throw mqlError("InvalidPipelineOperator", `Unrecognized expression '${name}'`);
   }
-  scope.work.nodes += operatorCosts.get(name) ?? 0;
+  scope.work.nodes += cpuCostByOperator.get(name) ?? 0;
   return operator(argument, { name, scope });
 }

@@ -2,7 +2,7 @@
 import { Binary, Double, isInt32 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { conversionFailure } from "./conversion-failure.ts";
+import { conversionFailureError } from "./conversion-failure.ts";
 
 export interface BinaryConversionOptions {
   /** The subtype of the resulting binary value. The default is 0. */
@@ -30,14 +30,14 @@ export function binaryToString(
   if (format === "uuid" || (format === "auto" && isUuid)) {
     if (!isUuid) {
       const text = "Failed to convert BinData to UUID text";
-      throw conversionFailure(text, ": it has another subtype or length");
+      throw conversionFailureError(text, ": it has another subtype or length");
     }
     return bytes.toString("hex").replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   }
   if (format === "utf8") {
     const text = bytes.toString("utf8");
     if (Buffer.from(text).equals(bytes)) return text;
-    throw conversionFailure("BinData does not represent a valid UTF-8 string", "");
+    throw conversionFailureError("BinData does not represent a valid UTF-8 string", "");
   }
   const text = bytes.toString(encodingOf(format));
   return format === "hex" ? text.toUpperCase() : text;
@@ -56,7 +56,7 @@ export function convertToBinary(
   if (value instanceof Binary) {
     if (value.subtype === subtype) return value;
     const text = "Conversions between different BinData subtypes are not supported";
-    throw conversionFailure(text, `: from ${value.subtype} to ${subtype}`);
+    throw conversionFailureError(text, `: from ${value.subtype} to ${subtype}`);
   }
   if (typeof value === "string") return new Binary(subtype, bytesIn(value, options));
   const bytes = bytesOfNumber(value);
@@ -90,11 +90,11 @@ function bytesIn(text: string, { format, subtype }: BinaryConversionOptions): Bu
   const isUuid = subtype === UUID_SUBTYPE;
   if (format === "auto" || (format === "uuid") !== isUuid) {
     const state = `: format '${format}' does not go with subtype ${subtype ?? 0}`;
-    throw conversionFailure("Failed to convert string to BinData", state);
+    throw conversionFailureError("Failed to convert string to BinData", state);
   }
   if (isUuid) {
     if (uuidPattern.test(text)) return Buffer.from(text.replaceAll("-", ""), "hex");
-    throw conversionFailure(`Input is not a valid UUID: '${text.slice(0, 100)}'`, "");
+    throw conversionFailureError(`Input is not a valid UUID: '${text.slice(0, 100)}'`, "");
   }
   if (format === "utf8") return Buffer.from(text, "utf8");
   const encoding = encodingOf(format);
@@ -103,7 +103,7 @@ function bytesIn(text: string, { format, subtype }: BinaryConversionOptions): Bu
   const written = bytes.toString(encoding);
   const isSame = encoding === "hex" ? written === text.toLowerCase() : written === text;
   if (isSame) return bytes;
-  throw conversionFailure(`Input is not a valid ${format} string`, "");
+  throw conversionFailureError(`Input is not a valid ${format} string`, "");
 }
 
 /**
@@ -119,7 +119,7 @@ export function binaryToNumber(
   const isKnown = isDouble ? length === 4 || length === 8 : [1, 2, 4, 8].includes(length);
   if (!isKnown) {
     const text = "Failed to convert BinData to a number";
-    throw conversionFailure(text, ` because of invalid length: ${length}`);
+    throw conversionFailureError(text, ` because of invalid length: ${length}`);
   }
   const ordered = byteOrder === "big" ? reversed(bytes) : bytes;
   if (isDouble) return new Double(length === 4 ? ordered.readFloatLE() : ordered.readDoubleLE());

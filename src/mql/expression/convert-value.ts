@@ -19,7 +19,7 @@ import {
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { conversionFailure } from "./conversion-failure.ts";
+import { conversionFailureError } from "./conversion-failure.ts";
 import { convertToBinary, binaryToNumber, binaryToString } from "./convert-binary.ts";
 import type { BinaryConversionOptions } from "./convert-binary.ts";
 import { unixMsOfValue } from "./date-arguments.ts";
@@ -87,12 +87,12 @@ function toObjectId(value: BsonValue): ObjectId {
   const what = `Failed to parse objectId '${value.slice(0, 100)}'`;
   if (value.length !== 24) {
     const text = "Invalid string length for parsing to OID, expected 24 but found";
-    throw conversionFailure(what, `: ${text} ${value.length}`);
+    throw conversionFailureError(what, `: ${text} ${value.length}`);
   }
   const wrong = /[^0-9a-f]/i.exec(value);
   if (wrong === null) return new ObjectId(value.toLowerCase());
   const text = "Invalid character found in hex string";
-  throw conversionFailure(what, `: ${text}: '${wrong[0]}'`);
+  throw conversionFailureError(what, `: ${text}: '${wrong[0]}'`);
 }
 
 function toNumber(value: BsonValue, target: ConversionTarget): BsonValue {
@@ -117,7 +117,7 @@ function numberAs(value: BsonNumber, type: number): BsonNumber {
   }
   const double = toDouble(value);
   const isOverflow = value instanceof Decimal128 && !Number.isFinite(double) && isFinite(value);
-  if (isOverflow) throw conversionFailure("Conversion would overflow target type", "");
+  if (isOverflow) throw conversionFailureError("Conversion would overflow target type", "");
   return toBsonDouble(double);
 }
 
@@ -129,14 +129,14 @@ function isFinite(value: Decimal128): boolean {
 function truncateToInteger(value: BsonNumber, fits: (whole: bigint) => boolean): bigint {
   const double = toDouble(value);
   if (Number.isNaN(double)) {
-    throw conversionFailure("Attempt to convert NaN value to integer type", "");
+    throw conversionFailureError("Attempt to convert NaN value to integer type", "");
   }
   if (!Number.isFinite(double)) {
-    throw conversionFailure("Attempt to convert infinity value to integer type", "");
+    throw conversionFailureError("Attempt to convert infinity value to integer type", "");
   }
   const whole = toExactBigInt(value) ?? truncateDecimal(value, double);
   if (fits(whole)) return whole;
-  throw conversionFailure("Conversion would overflow target type", "");
+  throw conversionFailureError("Conversion would overflow target type", "");
 }
 
 function truncateDecimal(value: BsonNumber, double: number): bigint {
@@ -152,25 +152,25 @@ const NUMBER_LENGTH_MAX = 10_000;
 
 function numberIn(text: string, type: number): BsonNumber {
   const what = `Failed to parse number '${text.slice(0, 100)}'`;
-  if (/^[+-]?$/.test(text)) throw conversionFailure(what, ": No digits");
+  if (/^[+-]?$/.test(text)) throw conversionFailureError(what, ": No digits");
   if (/^[+-]?0x/i.test(text)) {
-    throw conversionFailure("Illegal hexadecimal input", `: ${text.slice(0, 100)}`);
+    throw conversionFailureError("Illegal hexadecimal input", `: ${text.slice(0, 100)}`);
   }
-  if (text.length > NUMBER_LENGTH_MAX) throw conversionFailure(what, ": Too many characters");
+  if (text.length > NUMBER_LENGTH_MAX) throw conversionFailureError(what, ": Too many characters");
   const isWhole = type === bsonTypes.int32 || type === bsonTypes.int64;
   if (isWhole && !/^[+-]?\d+$/.test(text)) {
-    throw conversionFailure(what, ": Did not consume whole string.");
+    throw conversionFailureError(what, ": Did not consume whole string.");
   }
   if (isWhole) {
     const whole = BigInt(text.replace("+", ""));
     const fits = type === bsonTypes.int64 ? isInt64(whole) : isInt32(Number(whole));
-    if (!fits) throw conversionFailure(what, ": Overflow");
+    if (!fits) throw conversionFailureError(what, ": Overflow");
     return type === bsonTypes.int64 ? whole : Number(whole);
   }
   const decimal = parseDecimal(text);
-  if (decimal === undefined) throw conversionFailure(what, ": Did not consume whole string.");
+  if (decimal === undefined) throw conversionFailureError(what, ": Did not consume whole string.");
   if (type === bsonTypes.decimal128) return decimal;
   const double = isFinite(decimal) ? Number(text) : toDouble(decimal);
   if (Number.isFinite(double) || !/\d/.test(text)) return toBsonDouble(double);
-  throw conversionFailure(what, ": Out of range");
+  throw conversionFailureError(what, ": Out of range");
 }

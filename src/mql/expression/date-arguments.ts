@@ -4,14 +4,14 @@ import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate, ObjectId, Timestamp, typeNameOfValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 import { timeZoneOf } from "./time-zone.ts";
 
 /**
  * Returns the time of a date, timestamp or ObjectId in Unix milliseconds, or undefined for other
  * types.
  */
-export function unixMsOfValue(value: MaybeValue): number | undefined {
+export function unixMsOfValue(value: ValueOrMissing): number | undefined {
   if (value instanceof BsonDate) return requireTimeInRange(value.ms);
   if (value instanceof Timestamp) return value.seconds * 1000;
   return value instanceof ObjectId ? objectIdTime(value) : undefined;
@@ -29,13 +29,13 @@ export function requireTimeInRange(ms: number): number {
 }
 
 /** Works like unixMsOfValue(), but throws for a type that has no time. */
-export function parseDateArgument(value: MaybeValue): number {
+export function parseDateArgument(value: ValueOrMissing): number {
   const time = unixMsOfValue(value);
   if (time !== undefined) return time;
   throw mqlError(16006, `can't convert from BSON type ${typeNameOfValue(value)} to Date`);
 }
 
-export function parseZoneArgument(value: MaybeValue): TimeZone {
+export function parseZoneArgument(value: ValueOrMissing): TimeZone {
   if (typeof value === "string") return timeZoneOf(value);
   throw mqlError(40517, `timezone must evaluate to a string, found ${typeNameOfValue(value)}`);
 }
@@ -59,7 +59,7 @@ export function findTimeUnit(name: string): TimeUnit | undefined {
   return units.find((unit) => unit === name);
 }
 
-export function parseUnitArgument(value: MaybeValue, operator: string): TimeUnit {
+export function parseUnitArgument(value: ValueOrMissing, operator: string): TimeUnit {
   if (typeof value !== "string") {
     const text = `${operator} requires 'unit' to be a string, but got`;
     throw mqlError(5439013, `${text} ${typeNameOfValue(value)}`);
@@ -73,7 +73,7 @@ export function parseUnitArgument(value: MaybeValue, operator: string): TimeUnit
 const weekdays = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
 /** Parses a weekday name, which may be abbreviated as in "mon". Returns 0 for Sunday. */
-export function parseWeekdayArgument(value: MaybeValue, operator: string): number {
+export function parseWeekdayArgument(value: ValueOrMissing, operator: string): number {
   if (typeof value !== "string") {
     const text = `${operator} requires 'startOfWeek' to be a string, but got`;
     throw mqlError(5439015, `${text} ${typeNameOfValue(value)}`);

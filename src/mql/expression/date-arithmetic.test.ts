@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utc } from "../../base/time-zone.ts";
-import { addTimeUnits, countTimeUnits, truncateTime } from "./date-arithmetic.ts";
+import { addTimeUnits, countTimeUnitsBetween, truncateTime } from "./date-arithmetic.ts";
 import { timeZoneOf } from "./time-zone.ts";
 
 const units = ["year", "quarter", "month", "week", "day", "hour", "minute", "second"] as const;
@@ -13,7 +13,7 @@ test("adding, counting and truncating time units are consistent", () => {
         const place = { unit, zone, startOfWeek: 1 };
         const start = truncateTime(Date.UTC(2024, 1, 29, 23, 59, 58), { ...place, binSize: 1 });
         const end = addTimeUnits(start, { unit, amount, zone });
-        assert.equal(countTimeUnits([start, end], place), amount, unit);
+        assert.equal(countTimeUnitsBetween([start, end], place), amount, unit);
         assert.equal(truncateTime(end, { ...place, binSize: 1 }), end, unit);
         assert.equal(truncateTime(end - 1, { ...place, binSize: 1 }) < end, true);
       }

@@ -61,7 +61,7 @@ interface CalendarUnit {
 }
 
 /** Returns the number of unit boundaries between two times. */
-export function countTimeUnits(
+export function countTimeUnitsBetween(
   [start, end]: readonly [number, number],
   { unit, zone, startOfWeek }: CalendarUnit,
 ): number {
@@ -74,8 +74,8 @@ export function countTimeUnits(
     const moved = Math.floor((after - before) / length);
     return Math.floor((end + after) / length) - Math.floor((start + before) / length) - moved;
   }
-  const place = { unit, startOfWeek };
-  return numberOfUnit(end + after, place) - numberOfUnit(start + before, place);
+  const calendarUnit = { unit, startOfWeek };
+  return numberOfUnit(end + after, calendarUnit) - numberOfUnit(start + before, calendarUnit);
 }
 
 /**
@@ -97,8 +97,11 @@ const REFERENCE_YEAR = 2000;
  * Returns the start of the bin that contains `time`. Bins of several units are aligned to the year
  * 2000.
  */
-export function truncateTime(time: number, place: CalendarUnit & { binSize: number }): number {
-  const { unit, zone, startOfWeek, binSize } = place;
+export function truncateTime(
+  time: number,
+  calendarUnit: CalendarUnit & { binSize: number },
+): number {
+  const { unit, zone, startOfWeek, binSize } = calendarUnit;
   const offset = zone.offsetAt(time);
   const local = time + offset;
   const reference = dateToEpochDays({ year: REFERENCE_YEAR, month: 1, day: 1 });

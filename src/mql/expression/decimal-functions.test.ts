@@ -5,7 +5,7 @@ import { decimalToDouble, unpackDecimal128, packDecimal128 } from "../../bson/de
 import type { Decimal, FiniteDecimal } from "../../bson/decimal.ts";
 import {
   arcTangent2,
-  decimalFunctions,
+  decimalTrigFunctions,
   expOfDecimal,
   logOfDecimal,
   logToBase,
@@ -25,7 +25,7 @@ function printed(value: Decimal): string {
 }
 
 test("decimal functions are correct in all digits", () => {
-  const { sin, cos, tan, asin, acos, atan, sinh, atanh, asinh, acosh } = decimalFunctions;
+  const { sin, cos, tan, asin, acos, atan, sinh, atanh, asinh, acosh } = decimalTrigFunctions;
   const cases = [
     [sqrtOfDecimal(decimal("2")), "1.414213562373095048801688724209698"],
     [sqrtOfDecimal(decimal("6.25")), "2.5"],
@@ -61,7 +61,7 @@ test("decimal functions are correct in all digits", () => {
 });
 
 test("decimal functions agree with their double counterparts", () => {
-  for (const [name, compute] of Object.entries(decimalFunctions)) {
+  for (const [name, compute] of Object.entries(decimalTrigFunctions)) {
     for (const text of [
       "0",
       "0.001",
@@ -75,7 +75,7 @@ test("decimal functions agree with their double counterparts", () => {
       "-300",
       "1e5",
     ]) {
-      const expected = Math[name as keyof typeof decimalFunctions](Number(text));
+      const expected = Math[name as keyof typeof decimalTrigFunctions](Number(text));
       const value = decimalToDouble(packDecimal128(compute(decimal(text))));
       const isSame = Object.is(value, expected) || Math.abs(value / expected - 1) < 1e-11;
       assert.ok(isSame || value === expected, `${name} of ${text}: ${value}, not ${expected}`);

@@ -229,7 +229,7 @@ function identityNearZero(compute: (value: FiniteDecimal) => bigint): Angle {
 }
 
 /** The trigonometric and hyperbolic functions. They return NaN outside their domain. */
-export const decimalFunctions = {
+export const decimalTrigFunctions = {
   sin: identityNearZero((value) => fixedSine(reducedAngle(value))),
   cos: (value) => decimalAt(fixedCosine(reducedAngle(value))),
   tan: identityNearZero((value) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { compileExpression } from "./compile-expression.ts";
-import { parseElementCount, compileCountPerGroup } from "./element-count.ts";
+import { parseElementCount, compileGroupElementLimit } from "./element-count.ts";
 
 test("parseElementCount() takes whole numbers of any type", () => {
   assert.equal(parseElementCount(3), 3);
@@ -12,14 +12,14 @@ test("parseElementCount() takes whole numbers of any type", () => {
   assert.throws(() => parseElementCount(0), /'n' must be greater than 0, found 0/);
 });
 
-test("compileCountPerGroup() can depend on the key of the group", () => {
+test("compileGroupElementLimit() can depend on the key of the group", () => {
   const text = '{"$cond": [{"$eq": ["$state", "CA"]}, 10, 4]}';
-  const count = compileCountPerGroup(compileExpression(parseExtendedJson(text), { now: 0 }));
+  const count = compileGroupElementLimit(compileExpression(parseExtendedJson(text), { now: 0 }));
   assert.equal(count(new Map([["state", "CA"]])), 10);
   assert.equal(count(null), 4);
   assert.throws(() => count(undefined), /Can't refer to the group key/);
   assert.throws(
-    () => compileCountPerGroup(compileExpression(-1, { now: 0 })),
+    () => compileGroupElementLimit(compileExpression(-1, { now: 0 })),
     /must be greater than 0/,
   );
 });

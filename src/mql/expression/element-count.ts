@@ -6,15 +6,15 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 import type { Expression } from "./expression.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 
-export const elementCountParameters = {
+export const nAndInputParameterSpec = {
   required: ["n", "input"],
   codes: { notDocument: 5787801, unknown: 5787901, missing: [5787906, 5787907] },
 } as const;
 
 /** Returns the value of `n`. Throws unless it is a positive integer. */
-export function parseElementCount(value: MaybeValue): number {
+export function parseElementCount(value: ValueOrMissing): number {
   if (!isNumeric(value)) {
     const text = "Value for 'n' must be of integral type, but found";
     throw mqlError(5787902, `${text} ${showValue(value)}`);
@@ -29,9 +29,9 @@ export function parseElementCount(value: MaybeValue): number {
 }
 
 /** Returns the value of `n` for a group. In $group, `n` can depend on the group key. */
-export type CountPerGroup = (key: BsonValue | undefined) => number;
+export type GroupElementLimitResolver = (key: BsonValue | undefined) => number;
 
-export function compileCountPerGroup(expression: Expression): CountPerGroup {
+export function compileGroupElementLimit(expression: Expression): GroupElementLimitResolver {
   if (expression.isConstant) {
     const count = parseElementCount(expression.evaluate(new Map()));
     return () => count;

@@ -5,12 +5,12 @@ import {
   checkElementCount,
   checkStringLength,
   checkValueSize,
-  IncrementalSizeCheck,
-  ExpressionBudget,
+  IncrementalValueSizeChecker,
+  ExpressionIterationBudget,
 } from "./expression-limits.ts";
 
-test("ExpressionBudget limits the iterations per document if the expression has loops", () => {
-  const work = new ExpressionBudget();
+test("ExpressionIterationBudget limits the iterations per document if the expression has loops", () => {
+  const work = new ExpressionIterationBudget();
   work.count(1e9);
   work.expectLoop();
   work.begin();
@@ -23,7 +23,7 @@ test("ExpressionBudget limits the iterations per document if the expression has 
 
 test("values that no document could hold are refused", () => {
   let value: BsonValue = "x".repeat(1000);
-  const steps = new IncrementalSizeCheck("$reduce");
+  const steps = new IncrementalValueSizeChecker("$reduce");
   for (let at = 0; at < 10; at++) {
     value = [value, value];
     steps.check(value);

@@ -43,7 +43,7 @@ const NESTED_FACTOR = 3;
  * Counts the loop iterations of one expression, to enforce its limit and to decide when to yield to
  * the event loop.
  */
-export class ExpressionBudget {
+export class ExpressionIterationBudget {
   /**
    * The number of operators, references and constants compiled so far. Slow operators count as
    * several.
@@ -116,7 +116,7 @@ export function checkValueSize<T extends BsonValue | undefined>(value: T, name: 
  * Checks sizes like checkValueSize(), for a sequence of values that are each built from the
  * previous value, as in $reduce.
  */
-export class IncrementalSizeCheck {
+export class IncrementalValueSizeChecker {
   readonly #name: string;
   readonly #meter = new BsonSizeCache();
 

@@ -16,9 +16,9 @@ import {
 import type { MqlDocument } from "../mql-document.ts";
 import { interruptIfOverBudget, finishInterruptibly, shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 
-export class FieldReader {
+export class FieldPathReader {
   readonly #names: readonly string[];
   readonly #keys: readonly Buffer[];
 
@@ -27,7 +27,7 @@ export class FieldReader {
     this.#keys = names.map((name) => Buffer.from(name, "utf8"));
   }
 
-  read(document: MqlDocument): MaybeValue {
+  read(document: MqlDocument): ValueOrMissing {
     interruptIfOverBudget();
     if (!Buffer.isBuffer(document)) return this.#inDocument(document, 0);
     if (document.length > LARGE_VALUE_BYTES)
@@ -51,13 +51,13 @@ export class FieldReader {
   }
 
   /** Works like read(), but starts at any value, such as the value of a variable. */
-  readIn(value: MaybeValue): MaybeValue {
+  readIn(value: ValueOrMissing): ValueOrMissing {
     interruptIfOverBudget();
     if (isDocument(value)) return this.#inDocument(value, 0);
     return isArray(value) ? this.#inArray(value, 0) : undefined;
   }
 
-  #inDocument(document: BsonDocument, depth: number): MaybeValue {
+  #inDocument(document: BsonDocument, depth: number): ValueOrMissing {
     const value = document.get(this.#names[depth] as string);
     if (depth === this.#names.length - 1) return value;
     if (isDocument(value)) return this.#inDocument(value, depth + 1);
@@ -70,7 +70,7 @@ export class FieldReader {
     });
   }
 
-  #inBytes(bytes: Buffer, at: number, depth: number): MaybeValue {
+  #inBytes(bytes: Buffer, at: number, depth: number): ValueOrMissing {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
     if (found === undefined) return undefined;
     if (depth === this.#names.length - 1) return readValue(found);
@@ -91,7 +91,7 @@ export class FieldReader {
   }
 
   /** Works like #inBytes(), but yields to the event loop. */
-  *#inLarge(bytes: Buffer, at: number, depth: number): Pausable<MaybeValue> {
+  *#inLarge(bytes: Buffer, at: number, depth: number): Pausable<ValueOrMissing> {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
     // Count the skipped bytes as work, because findElement() may have scanned many small fields.
     countCpuWork(((found?.at ?? bytes.length) - at) >> 6);

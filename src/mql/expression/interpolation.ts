@@ -43,12 +43,12 @@ function* between(
   const x1 = placeAt(right);
   const [y0, y1] = [valueAt(left), valueAt(right)] as [BsonNumber, BsonNumber];
   for (let at = left + 1; at <= right; at++) {
-    const place = placeAt(at);
-    if (compareValues(place, placeAt(at - 1)) === 0) {
+    const position = placeAt(at);
+    if (compareValues(position, placeAt(at - 1)) === 0) {
       throw mqlError(6050106, "There can be no repeated values in the sort field of $linearFill");
     }
     if (at === right) break;
-    const rise = multiply(subtract(place, x0), divide(subtract(y1, y0), subtract(x1, x0)));
+    const rise = multiply(subtract(position, x0), divide(subtract(y1, y0), subtract(x1, x0)));
     yield add(y0, rise);
   }
 }
@@ -57,7 +57,7 @@ function* between(
  * Updates an exponential moving average. `weight` is the weight of the new value, strictly between
  * 0 and 1.
  */
-export function movingAverage(
+export function updateExpMovingAverage(
   average: BsonNumber | undefined,
   value: BsonNumber,
   weight: number | Decimal128,

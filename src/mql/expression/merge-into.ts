@@ -5,13 +5,16 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 import { isNullish } from "./scope.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 
 /**
  * Copies the fields of `value` into `result`. Ignores null and missing values, and throws for other
  * non-documents.
  */
-export function mergeInto(result: Map<string, BsonValue>, value: MaybeValue): void {
+export function mergeDocumentFieldsInto(
+  result: Map<string, BsonValue>,
+  value: ValueOrMissing,
+): void {
   if (isNullish(value)) return;
   if (!isDocument(value)) {
     const text = "$mergeObjects requires object inputs, but input";

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { INT64_MAX } from "../../base/bigints.ts";
 import { Double } from "../../bson/types.ts";
-import { NumberSum } from "./number-sum.ts";
+import { NumberSumAccumulator } from "./number-sum.ts";
 
-test("NumberSum.total is exact and has the widest type that is needed", () => {
+test("NumberSumAccumulator.total is exact and has the widest type that is needed", () => {
   const cases = [
     [[], 0],
     [[1, 2], 3],
@@ -17,7 +17,7 @@ test("NumberSum.total is exact and has the widest type that is needed", () => {
     [[Infinity, 0.5], Infinity],
   ] as const;
   for (const [values, total] of cases) {
-    const sum = new NumberSum();
+    const sum = new NumberSumAccumulator();
     for (const value of values) sum.add(value);
     assert.deepEqual(sum.total, total, values.join(" + "));
   }

@@ -7,7 +7,7 @@ import { add, isInteger, narrowestInteger, toDouble } from "../../bson/arithmeti
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { Decimal128, toBsonDouble } from "../../bson/types.ts";
 
-export class NumberSum {
+export class NumberSumAccumulator {
   #count = 0;
   /** The sum of the int32 values. It is moved to #large before it loses precision. */
   #small = 0;

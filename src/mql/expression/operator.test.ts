@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileExpression, createRootScope } from "./compile-expression.ts";
-import { compositeExpression, constantExpression, parseParameters } from "./operator.ts";
+import { createCompositeExpression, constantExpression, parseParameters } from "./operator.ts";
 
 const context = { now: 0 };
 
@@ -16,9 +16,9 @@ test("an expression reports the top-level fields that it reads", () => {
   assert.equal(fields("text"), "");
 });
 
-test("compositeExpression() evaluates constants once, and defers their errors", () => {
+test("createCompositeExpression() evaluates constants once, and defers their errors", () => {
   let calls = 0;
-  const sum = compositeExpression([constantExpression(1)], () => ++calls);
+  const sum = createCompositeExpression([constantExpression(1)], () => ++calls);
   assert.deepEqual([sum.evaluate(new Map()), sum.evaluate(new Map()), calls], [1, 1, 1]);
   const wrong = compileExpression(new Map([["$divide", [1, 0]]]), context);
   assert.throws(() => wrong.evaluate(new Map()), /can't \$divide by zero/);

@@ -7,8 +7,8 @@
  *   { $concat: ["$a", "$b", "c"] }           defineVariadicOperator((values) => …)
  *   { $trim: { input: "$a", chars: "x" } }   defineNamedArgsOperator({ required: ["input"], … })
  *
- * An operator that controls the evaluation of its arguments, such as a loop, implements `Operator`
- * directly.
+ * An operator that controls the evaluation of its arguments, such as a loop, implements
+ * `OperatorCompiler` directly.
  */
 import { isCronosError } from "../../base/errors.ts";
 import { isArray, isDocument, typeNameOfValue } from "../../bson/types.ts";
@@ -17,22 +17,22 @@ import { mqlError } from "../mql-error.ts";
 import { runOutsideResumableCall, unfinished } from "../pauses.ts";
 import type { Expression, Variables } from "./expression.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import type { ExpressionScope, MaybeValue } from "./scope.ts";
+import type { ExpressionScope, ValueOrMissing } from "./scope.ts";
 
 /** One use of an operator in an expression. */
-export interface OperatorCall {
+export interface OperatorCallContext {
   /** The operator's name, including the "$". */
   readonly name: string;
   readonly scope: ExpressionScope;
 }
 
 /** A function that compiles one use of an operator. */
-export type Operator = (argument: BsonValue, call: OperatorCall) => Expression;
+export type OperatorCompiler = (argument: BsonValue, call: OperatorCallContext) => Expression;
 
 /** A table of operators by name, including the "$". */
-export type OperatorTable = Readonly<Record<string, Operator>>;
+export type OperatorTable = Readonly<Record<string, OperatorCompiler>>;
 
-type Evaluate = (document: MqlDocument, variables: Variables | undefined) => MaybeValue;
+type Evaluate = (document: MqlDocument, variables: Variables | undefined) => ValueOrMissing;
 
 /**
  * The work limit for folding one constant at compile time, when evaluation cannot yield to the
@@ -43,7 +43,7 @@ const FOLDING_WORK = 1_000;
 const noFields: ReadonlySet<string> = new Set();
 const noDocument: BsonDocument = new Map();
 
-export function constantExpression(value: MaybeValue): Expression {
+export function constantExpression(value: ValueOrMissing): Expression {
   return { evaluate: () => value, isConstant: true, isImmediate: true, fields: noFields };
 }
 
@@ -65,7 +65,10 @@ export function fieldsReadBy(parts: readonly Pick<Expression, "fields">[]): Expr
  * unless that takes too long. Errors are deferred to run time, because the expression may never be
  * evaluated.
  */
-export function compositeExpression(parts: readonly Expression[], evaluate: Evaluate): Expression {
+export function createCompositeExpression(
+  parts: readonly Expression[],
+  evaluate: Evaluate,
+): Expression {
   const isConstant = parts.every((part) => part.isConstant);
   if (!isConstant) return { evaluate, isConstant, fields: fieldsReadBy(parts) };
   try {
@@ -88,7 +91,7 @@ interface Arity {
  */
 export function compileOperands(
   argument: BsonValue,
-  call: OperatorCall,
+  call: OperatorCallContext,
   arity?: Arity,
 ): Expression[] {
   const operands = isArray(argument) ? argument : [argument];
@@ -107,24 +110,24 @@ function checkCount(count: number, name: string, { min, max }: Arity): void {
 }
 
 export function defineUnaryOperator(
-  apply: (value: MaybeValue, call: OperatorCall) => MaybeValue,
-): Operator {
+  apply: (value: ValueOrMissing, call: OperatorCallContext) => ValueOrMissing,
+): OperatorCompiler {
   return (argument, call) => {
     const operands = compileOperands(argument, call, { min: 1, max: 1 });
     const [operand] = operands as [Expression];
-    return compositeExpression(operands, (document, variables) => {
+    return createCompositeExpression(operands, (document, variables) => {
       return apply(operand.evaluate(document, variables), call);
     });
   };
 }
 
 export function defineBinaryOperator(
-  apply: (a: MaybeValue, b: MaybeValue, call: OperatorCall) => MaybeValue,
-): Operator {
+  apply: (a: ValueOrMissing, b: ValueOrMissing, call: OperatorCallContext) => ValueOrMissing,
+): OperatorCompiler {
   return (argument, call) => {
     const operands = compileOperands(argument, call, { min: 2, max: 2 });
     const [left, right] = operands as [Expression, Expression];
-    return compositeExpression(operands, (document, variables) => {
+    return createCompositeExpression(operands, (document, variables) => {
       const value = left.evaluate(document, variables);
       return apply(value, right.evaluate(document, variables), call);
     });
@@ -132,12 +135,12 @@ export function defineBinaryOperator(
 }
 
 export function defineVariadicOperator(
-  apply: (values: readonly MaybeValue[], call: OperatorCall) => MaybeValue,
+  apply: (values: readonly ValueOrMissing[], call: OperatorCallContext) => ValueOrMissing,
   arity?: Arity,
-): Operator {
+): OperatorCompiler {
   return (argument, call) => {
     const operands = compileOperands(argument, call, arity);
-    return compositeExpression(operands, (document, variables) => {
+    return createCompositeExpression(operands, (document, variables) => {
       return apply(
         operands.map((operand) => operand.evaluate(document, variables)),
         call,
@@ -173,12 +176,12 @@ interface ParameterCodes {
  * The values of the supplied parameters. A supplied parameter can still evaluate to missing
  * (undefined).
  */
-export type ParameterValues<Name extends string> = { readonly [Key in Name]?: MaybeValue };
+export type ParameterValues<Name extends string> = { readonly [Key in Name]?: ValueOrMissing };
 
 /** Validates the parameter names and returns the supplied parameters. */
 export function parseParameters<Name extends string>(
   argument: BsonValue,
-  { name }: OperatorCall,
+  { name }: OperatorCallContext,
   { required, optional = [], codes = {}, isOld = false }: ParameterSpec<Name>,
 ): ReadonlyMap<Name, BsonValue> {
   if (!isDocument(argument)) {
@@ -209,14 +212,14 @@ export function parseParameters<Name extends string>(
 
 export function defineNamedArgsOperator<Name extends string>(
   parameters: ParameterSpec<Name>,
-  apply: (given: ParameterValues<Name>, call: OperatorCall) => MaybeValue,
-): Operator {
+  apply: (given: ParameterValues<Name>, call: OperatorCallContext) => ValueOrMissing,
+): OperatorCompiler {
   return (argument, call) => {
     const given = [...parseParameters(argument, call, parameters)];
     const names = given.map(([name]) => name);
     const operands = given.map(([, value]) => call.scope.compile(value));
-    return compositeExpression(operands, (document, variables) => {
-      const values: { [Key in Name]?: MaybeValue } = {};
+    return createCompositeExpression(operands, (document, variables) => {
+      const values: { [Key in Name]?: ValueOrMissing } = {};
       for (let at = 0; at < operands.length; at++) {
         values[names[at] as Name] = (operands[at] as Expression).evaluate(document, variables);
       }

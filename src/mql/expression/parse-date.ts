@@ -9,7 +9,7 @@ import { mqlError } from "../mql-error.ts";
 import { checkDateFormat, monthNames } from "./date-format.ts";
 import { localTimeFromFields } from "./date-fields.ts";
 import type { DateFields } from "./date-fields.ts";
-import { offsetOfZone, zonePattern } from "./zone-text.ts";
+import { utcOffsetMsFromZoneMatch, timeZoneRegex } from "./zone-text.ts";
 
 /** The maximum length of a date string. */
 const LENGTH_MAX = 1000;
@@ -124,9 +124,9 @@ const parts: readonly (readonly [RegExp, ReadPart])[] = [
   ],
   [/^(mon|tue|wed|thu|fri|sat|sun)[a-z]*\b,?/i, () => true],
   [
-    zonePattern,
+    timeZoneRegex,
     (match, to) => {
-      const offset = offsetOfZone(match);
+      const offset = utcOffsetMsFromZoneMatch(match);
       // A time zone may appear only once, and only after a date or a time.
       if (offset === undefined || to.offset !== undefined) return false;
       if (to.fields.day === undefined && to.fields.hour === undefined) return false;
@@ -260,8 +260,8 @@ function parseByFormat(text: string, format: string): ParsedDate {
  */
 function readSpecified(rest: string, specifier: string, parsed: ParsedDate): number {
   if (specifier === "z") {
-    const match = zonePattern.exec(rest);
-    const offset = match === null ? undefined : offsetOfZone(match);
+    const match = timeZoneRegex.exec(rest);
+    const offset = match === null ? undefined : utcOffsetMsFromZoneMatch(match);
     if (match === null || offset === undefined) return 0;
     parsed.offset = offset;
     return match[0].length;

@@ -4,8 +4,8 @@ import { toBsonDouble, isArray, isDocument, isNumeric, typeNameOfValue } from ".
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
-import { RankedNumbers } from "./ranked-numbers.ts";
-import type { ExpressionScope, MaybeValue } from "./scope.ts";
+import { OrderStatisticList } from "./ranked-numbers.ts";
+import type { ExpressionScope, ValueOrMissing } from "./scope.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 
 export interface PercentileSpec {
@@ -72,7 +72,7 @@ function wantedOf(value: BsonValue, scope: ExpressionScope): readonly number[] {
 /** Keeps all numbers, so that results are exact. NaN and non-numeric values are ignored. */
 export class PercentileAccumulator implements ValueAccumulator {
   readonly #rule: PercentileSpec;
-  readonly #numbers = new RankedNumbers();
+  readonly #numbers = new OrderStatisticList();
 
   constructor(rule: PercentileSpec) {
     this.#rule = rule;
@@ -82,12 +82,12 @@ export class PercentileAccumulator implements ValueAccumulator {
     return this.#numbers.count * 8;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     const number = isNumeric(value) ? toDouble(value) : Number.NaN;
     if (!Number.isNaN(number)) this.#numbers.add(number);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     const { wanted, isMedian } = this.#rule;
     const results = wanted.map((each) => this.#at(each));
     return isMedian ? results[0] : results;
@@ -100,9 +100,9 @@ export class PercentileAccumulator implements ValueAccumulator {
     if (!this.#rule.isContinuous) {
       return toBsonDouble(numbers.at(Math.max(0, Math.ceil(count * wanted) - 1)));
     }
-    const place = wanted * (count - 1);
-    const below = numbers.at(Math.floor(place));
-    const above = numbers.at(Math.ceil(place));
-    return toBsonDouble(below === above ? below : below + (above - below) * (place % 1));
+    const fractionalRank = wanted * (count - 1);
+    const below = numbers.at(Math.floor(fractionalRank));
+    const above = numbers.at(Math.ceil(fractionalRank));
+    return toBsonDouble(below === above ? below : below + (above - below) * (fractionalRank % 1));
   }
 }

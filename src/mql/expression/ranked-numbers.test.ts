@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RankedNumbers } from "./ranked-numbers.ts";
+import { OrderStatisticList } from "./ranked-numbers.ts";
 
 const orders: Readonly<Record<string, (at: number) => number>> = {
   rising: (at) => at,
@@ -10,8 +10,8 @@ const orders: Readonly<Record<string, (at: number) => number>> = {
 };
 
 for (const [name, numberAt] of Object.entries(orders)) {
-  test(`RankedNumbers has the ranks of a sorted array: ${name}`, () => {
-    const ranked = new RankedNumbers();
+  test(`OrderStatisticList has the ranks of a sorted array: ${name}`, () => {
+    const ranked = new OrderStatisticList();
     const all: number[] = [];
     for (const count of [1, 100, 8_192, 8_193, 30_000]) {
       while (all.length < count) {

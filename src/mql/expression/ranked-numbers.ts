@@ -9,7 +9,7 @@ import { countCpuWork } from "../../base/work-meter.ts";
 /** The length of a run. Sorting one run takes about a millisecond. */
 const RUN_NUMBERS = 8192;
 
-export class RankedNumbers {
+export class OrderStatisticList {
   readonly #runs: Float64Array[] = [];
   #open: number[] = [];
   /** A sorted copy of the incomplete run, cached until the next add(). */

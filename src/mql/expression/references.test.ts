@@ -2,7 +2,7 @@ import { test } from "node:test";
 import { Timestamp } from "../../bson/types.ts";
 import { checkExpressionCases } from "./test-cases.ts";
 
-test("compileReference() reads fields, also in the documents of arrays", () => {
+test("compileFieldOrVariableRef() reads fields, also in the documents of arrays", () => {
   const document = '{"a": {"b": 1}, "c": [{"d": 1}, 5, {"e": 2}, [{"d": 3}], {"d": {"f": 4}}]}';
   checkExpressionCases([
     ['"$a.b"', document, "1"],
@@ -22,7 +22,7 @@ test("compileReference() reads fields, also in the documents of arrays", () => {
   ]);
 });
 
-test("compileReference() reads the variables of the query", () => {
+test("compileFieldOrVariableRef() reads the variables of the query", () => {
   const variables = new Map([["limit", 5]]);
   checkExpressionCases([['{"$gt": ["$a", "$$limit"]}', '{"a": 6}', "true"]], { variables });
   const clusterTime = new Timestamp(9, 1);

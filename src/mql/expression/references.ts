@@ -9,9 +9,9 @@ import { mqlError } from "../mql-error.ts";
 import { interruptIfOverBudget, finishInterruptibly } from "../pauses.ts";
 import { parseFieldPath } from "../pipeline/field-path.ts";
 import type { Expression } from "./expression.ts";
-import { FieldReader } from "./field-reader.ts";
+import { FieldPathReader } from "./field-reader.ts";
 import { constantExpression } from "./operator.ts";
-import type { ExpressionScope, MaybeValue } from "./scope.ts";
+import type { ExpressionScope, ValueOrMissing } from "./scope.ts";
 
 const noFields: ReadonlySet<string> = new Set();
 
@@ -27,7 +27,7 @@ export const wholeDocumentExpression: Expression = {
 };
 
 /** Compiles a field or variable reference. `text` must begin with "$". */
-export function compileReference(text: string, scope: ExpressionScope): Expression {
+export function compileFieldOrVariableRef(text: string, scope: ExpressionScope): Expression {
   if (text === "$") throw mqlError(16872, "'$' by itself is not a valid FieldPath");
   if (!text.startsWith("$$")) return fieldReference(parseFieldPath(text.slice(1)), scope);
   const [name = "", ...path] = text.slice(2).split(".");
@@ -42,7 +42,7 @@ export function compileReference(text: string, scope: ExpressionScope): Expressi
 function fieldReference(path: readonly string[], scope: ExpressionScope): Expression {
   // Field paths are relative to $$CURRENT, which $let can rebind.
   if (scope.has("CURRENT")) return variableReference("CURRENT", path);
-  const reader = new FieldReader(path);
+  const reader = new FieldPathReader(path);
   return {
     evaluate: (document) => reader.read(document),
     lengthIn: path.length === 1 ? (document) => reader.lengthIn(document) : undefined,
@@ -52,7 +52,7 @@ function fieldReference(path: readonly string[], scope: ExpressionScope): Expres
 }
 
 function variableReference(name: string, path: readonly string[]): Expression {
-  const reader = path.length === 0 ? undefined : new FieldReader(path);
+  const reader = path.length === 0 ? undefined : new FieldPathReader(path);
   return {
     evaluate(_document, variables) {
       const value = variables?.get(name);
@@ -64,8 +64,8 @@ function variableReference(name: string, path: readonly string[]): Expression {
   };
 }
 
-function valueIn(value: MaybeValue, path: readonly string[]): MaybeValue {
-  return path.length === 0 ? value : new FieldReader(path).readIn(value);
+function valueIn(value: ValueOrMissing, path: readonly string[]): ValueOrMissing {
+  return path.length === 0 ? value : new FieldPathReader(path).readIn(value);
 }
 
 function systemVariable(name: string, path: readonly string[], scope: ExpressionScope): Expression {
@@ -77,7 +77,7 @@ function systemVariable(name: string, path: readonly string[], scope: Expression
 }
 
 function fieldReferenceOfRoot(path: readonly string[]): Expression {
-  const reader = new FieldReader(path);
+  const reader = new FieldPathReader(path);
   const fields = new Set(path.slice(0, 1));
   return { evaluate: (document) => reader.read(document), isConstant: false, fields };
 }
@@ -109,7 +109,7 @@ function checkVariableEnd(name: string): void {
 }
 
 /** Throws if `name` is not valid for a user-defined variable. */
-export function checkNewVariable(name: string): void {
+export function checkUserVariableName(name: string): void {
   if (name === "") throw mqlError("FailedToParse", "empty variable names are not allowed");
   if (name === "CURRENT") return;
   if (!/^[a-z\u{80}-\u{10ffff}]/u.test(name)) {

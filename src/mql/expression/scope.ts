@@ -5,17 +5,17 @@ import { compareInterruptibly } from "../compare-large.ts";
 import { interruptIfOverBudget, withResumeFrame } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Expression } from "./expression.ts";
-import { ExpressionBudget } from "./expression-limits.ts";
+import { ExpressionIterationBudget } from "./expression-limits.ts";
 
 /** A value, or undefined if it is missing. */
-export type MaybeValue = BsonValue | undefined;
+export type ValueOrMissing = BsonValue | undefined;
 
 export type ExpressionCompiler = (value: BsonValue, scope: ExpressionScope) => Expression;
 
 interface ScopeDependencies {
   readonly query: QueryContext;
   readonly compile: ExpressionCompiler;
-  readonly work?: ExpressionBudget;
+  readonly work?: ExpressionIterationBudget;
   readonly names?: ReadonlySet<string>;
   /** Whether operators are compiled so that they can be interrupted and resumed; see pauses.ts. */
   readonly hasFrames?: boolean;
@@ -23,7 +23,7 @@ interface ScopeDependencies {
 
 export class ExpressionScope {
   readonly query: QueryContext;
-  readonly work: ExpressionBudget;
+  readonly work: ExpressionIterationBudget;
   readonly #compile: ExpressionCompiler;
   /** The names of the variables whose values are supplied at evaluation time. */
   readonly #names: ReadonlySet<string>;
@@ -32,7 +32,7 @@ export class ExpressionScope {
   constructor({ query, compile, work, names, hasFrames = false }: ScopeDependencies) {
     this.#hasFrames = hasFrames;
     this.query = query;
-    this.work = work ?? new ExpressionBudget();
+    this.work = work ?? new ExpressionIterationBudget();
     this.#compile = compile;
     this.#names = names ?? query.laterVariables ?? new Set();
   }
@@ -73,7 +73,7 @@ export class ExpressionScope {
    * Compares two values under the query's collation. Unlike in filters, a missing value sorts
    * before null. The comparison can be interrupted, like an operand.
    */
-  compare(a: MaybeValue, b: MaybeValue): number {
+  compare(a: ValueOrMissing, b: ValueOrMissing): number {
     if (a !== undefined && b !== undefined) {
       if (typeof a !== "number") interruptIfOverBudget();
       return compareInterruptibly(a, b, this.query.collation?.compareText);
@@ -89,7 +89,7 @@ export class ExpressionScope {
  * to fold at compile time.
  */
 function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
-  let known: { readonly value: MaybeValue } | undefined;
+  let known: { readonly value: ValueOrMissing } | undefined;
   // The cached value still goes through withResumeFrame(), because a resumed call must evaluate the
   // same sequence of operands as before.
   const remembered = withResumeFrame(() => known?.value);
@@ -104,6 +104,6 @@ function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
  * Returns whether a value is null, missing or BSON's deprecated "undefined". Most operators return
  * null for such operands.
  */
-export function isNullish(value: MaybeValue): value is null | undefined {
+export function isNullish(value: ValueOrMissing): value is null | undefined {
   return value === null || value === undefined || value === undefinedValue;
 }

@@ -6,22 +6,22 @@ import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { toExactBigInt } from "../../bson/arithmetic.ts";
 import type { Collation } from "../collation.ts";
-import { compareNowOrInSteps } from "../compare-large.ts";
-import type { ComparisonOrSteps } from "../compare-large.ts";
+import { comparePausablyIfLarge } from "../compare-large.ts";
+import type { MaybePausableComparison } from "../compare-large.ts";
 import { mqlError } from "../mql-error.ts";
 import type { Pausable } from "../steps.ts";
 
-export type CompareElements = (a: BsonValue, b: BsonValue) => ComparisonOrSteps;
+export type ElementComparator = (a: BsonValue, b: BsonValue) => MaybePausableComparison;
 
 /**
  * Returns a comparison function. `pattern` is 1 or -1 to compare whole values, or a document such
  * as {"a.b": 1, c: -1}.
  */
-export function compileSortPattern(pattern: BsonValue, collation?: Collation): CompareElements {
+export function compileSortPattern(pattern: BsonValue, collation?: Collation): ElementComparator {
   const compareText = collation?.compareText;
-  const inDirection = (direction: BsonValue): CompareElements => {
-    if (directionOf(direction) > 0) return (a, b) => compareNowOrInSteps(a, b, compareText);
-    return (a, b) => compareNowOrInSteps(b, a, compareText);
+  const inDirection = (direction: BsonValue): ElementComparator => {
+    if (directionOf(direction) > 0) return (a, b) => comparePausablyIfLarge(a, b, compareText);
+    return (a, b) => comparePausablyIfLarge(b, a, compareText);
   };
   if (!isDocument(pattern)) return inDirection(pattern);
   if (pattern.size === 0) {
@@ -34,7 +34,7 @@ export function compileSortPattern(pattern: BsonValue, collation?: Collation): C
     }
     return { names: path.split("."), compare: inDirection(direction) };
   });
-  function compareFrom(a: BsonValue, b: BsonValue, first = 0): ComparisonOrSteps {
+  function compareFrom(a: BsonValue, b: BsonValue, first = 0): MaybePausableComparison {
     for (let at = first; at < fields.length; at++) {
       const { names, compare } = fields[at] as (typeof fields)[number];
       const order = compare(valueAt(a, names) ?? null, valueAt(b, names) ?? null);

@@ -10,7 +10,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compileExpression } from "./compile-expression.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 
 /**
  * An expression, an input document and the expected result. The result can also be "missing", or an
@@ -29,12 +29,12 @@ export function checkExpressionCases(
   for (const [expression, document, expected] of cases) {
     const values = parseExtendedDocument(document);
     for (const form of [encodeDocument(values), values]) {
-      const result = formatOutcome(() => {
+      const result = formatResultOrError(() => {
         const parsed = parseExtendedJson(expression);
         return compileExpression(parsed, { ...context, ...options }).evaluate(form);
       });
       const isText = expected === "missing" || /^\d+ /.test(expected);
-      const wanted = isText ? expected : formatOutcome(() => parseExtendedJson(expected));
+      const wanted = isText ? expected : formatResultOrError(() => parseExtendedJson(expected));
       assert.equal(result, wanted, `${expression} of ${document}`);
     }
   }
@@ -44,7 +44,7 @@ export function checkExpressionCases(
  * Returns the result of `evaluate` as canonical extended JSON, or the code and message of its
  * error.
  */
-export function formatOutcome(evaluate: () => MaybeValue): string {
+export function formatResultOrError(evaluate: () => ValueOrMissing): string {
   try {
     const value = evaluate();
     return value === undefined ? "missing" : printExtendedValue(value, { isCanonical: true });

@@ -2,18 +2,18 @@
 import assert from "node:assert/strict";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { needsInput } from "./accumulator.ts";
+import { accumulatorNeedsInput } from "./accumulator.ts";
 import { compileAccumulator } from "./accumulators.ts";
-import { formatOutcome } from "./test-cases.ts";
+import { formatResultOrError } from "./test-cases.ts";
 
 /** Runs an accumulator such as {"$sum": "$a"} over documents and formats its result. */
 function accumulated(spec: string, documents: string): string {
-  return formatOutcome(() => {
+  return formatResultOrError(() => {
     const [[name, argument]] = parseExtendedJson(spec) as unknown as [[string, BsonValue]];
     const { input, create } = compileAccumulator(name, argument, { now: 0 });
     const group = create();
     for (const document of parseExtendedJson(documents) as Map<string, BsonValue>[]) {
-      if (needsInput(group, document)) group.add(input.evaluate(document));
+      if (accumulatorNeedsInput(group, document)) group.add(input.evaluate(document));
     }
     return group.result();
   });
@@ -23,7 +23,7 @@ function accumulated(spec: string, documents: string): string {
 export function checkAccumulatorCases(cases: readonly (readonly [string, string, string])[]): void {
   for (const [spec, documents, expected] of cases) {
     const isText = expected === "missing" || /^\d+ /.test(expected);
-    const wanted = isText ? expected : formatOutcome(() => parseExtendedJson(expected));
+    const wanted = isText ? expected : formatResultOrError(() => parseExtendedJson(expected));
     assert.equal(accumulated(spec, documents), wanted, `${spec} of ${documents}`);
   }
 }

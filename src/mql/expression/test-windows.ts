@@ -6,7 +6,7 @@ import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { bsonDocumentFromFields } from "../../bson/types.ts";
 import { skipYieldPoints } from "../steps.ts";
-import { formatOutcome } from "./test-cases.ts";
+import { formatResultOrError } from "./test-cases.ts";
 import { compileWindowFunction } from "./window-functions.ts";
 
 interface WindowCase {
@@ -20,7 +20,7 @@ interface WindowCase {
 
 /** Runs a window function and formats its results or its error. */
 export function evaluateWindowCase({ spec, points, window }: WindowCase): string {
-  return formatOutcome(() => {
+  return formatResultOrError(() => {
     const [[name, argument]] = parseExtendedJson(spec) as unknown as [[string, BsonValue]];
     const found = compileWindowFunction(name, argument, { now: 0 });
     assert.ok(found);
@@ -45,7 +45,7 @@ export function evaluateWindowCase({ spec, points, window }: WindowCase): string
 export function checkWindowCases(cases: readonly WindowCase[]): void {
   for (const each of cases) {
     const isText = /^\d+ /.test(each.result);
-    const wanted = isText ? each.result : formatOutcome(() => parseExtendedJson(each.result));
+    const wanted = isText ? each.result : formatResultOrError(() => parseExtendedJson(each.result));
     assert.equal(evaluateWindowCase(each), wanted, `${each.spec} of ${each.points}`);
   }
 }

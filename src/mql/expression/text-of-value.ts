@@ -11,12 +11,12 @@ import {
 import { mqlError } from "../mql-error.ts";
 import { formatDouble } from "./double-text.ts";
 import { isNullish } from "./scope.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 
 /**
  * Converts a value to a string. Null and missing become "", and numbers and dates are formatted.
  */
-export function coerceToString(value: MaybeValue): string {
+export function coerceToString(value: ValueOrMissing): string {
   if (typeof value === "string") return value;
   if (isNullish(value)) return "";
   if (typeof value === "number") return formatDouble(value);

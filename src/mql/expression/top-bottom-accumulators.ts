@@ -14,7 +14,7 @@ import type { SortKey } from "../sort-order.ts";
 import type { CompiledAccumulator } from "./accumulator.ts";
 import { TopNByKey } from "./bounded-values.ts";
 import { compileExpression } from "./compile-expression.ts";
-import { compileCountPerGroup } from "./element-count.ts";
+import { compileGroupElementLimit } from "./element-count.ts";
 
 type TopOrBottomName = "$top" | "$bottom" | "$topN" | "$bottomN";
 
@@ -39,7 +39,7 @@ export function compileTopOrBottom(
   const order = compileSort(sortBy, context);
   const expression = compileExpression(output, context);
   const isOne = n === undefined;
-  const countOf = isOne ? () => 1 : compileCountPerGroup(compileExpression(n, context));
+  const countOf = isOne ? () => 1 : compileGroupElementLimit(compileExpression(n, context));
   const isTop = name === "$top" || name === "$topN";
   // $bottom collects in reverse order, with later documents winning ties, and reverses the result
   // at the end.

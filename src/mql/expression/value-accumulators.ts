@@ -14,14 +14,14 @@ import type { MqlDocument } from "../mql-document.ts";
 import { groupKey, groupKeyInSteps, isSlowToCompare } from "../pipeline/group-key.ts";
 import type { Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
-import { TopNByKey, LastValues } from "./bounded-values.ts";
-import { mergeInto } from "./merge-into.ts";
-import { NumberSum } from "./number-sum.ts";
+import { TopNByKey, LastNValuesBuffer } from "./bounded-values.ts";
+import { mergeDocumentFieldsInto } from "./merge-into.ts";
+import { NumberSumAccumulator } from "./number-sum.ts";
 import { isNullish } from "./scope.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 
 export interface ValueAccumulator {
-  add(value: MaybeValue): void;
+  add(value: ValueOrMissing): void;
   /**
    * Works like add(), but yields to the event loop while it processes a large value. Accumulators
    * that do not compare values omit it.
@@ -31,7 +31,7 @@ export interface ValueAccumulator {
    * Returns the current result, or undefined if it is missing. It may be called repeatedly, also
    * between calls of add().
    */
-  result(): MaybeValue;
+  result(): ValueOrMissing;
   /** Whether the result is final, so that further values would not change it. */
   readonly isFull?: boolean;
   /**
@@ -47,9 +47,9 @@ export interface ValueAccumulator {
  * Adds a small value immediately. For a large value, returns a generator that adds it while
  * yielding to the event loop.
  */
-export function addNowOrInSteps(
+export function accumulatePausablyIfLarge(
   accumulator: ValueAccumulator,
-  value: MaybeValue,
+  value: ValueOrMissing,
 ): Pausable<void> | undefined {
   if (accumulator.addInSteps !== undefined && value !== undefined && isSlowToCompare(value)) {
     return accumulator.addInSteps(value);
@@ -65,65 +65,65 @@ const NUMBERS_BYTES = 100;
 /** The estimated memory use of a set entry, including the header of its key string. */
 const MEMBER_BYTES = 56;
 
-export const valueAccumulators: ReadonlyMap<string, CreateAccumulator> = new Map<
+export const accumulatorFactories: ReadonlyMap<string, CreateAccumulator> = new Map<
   string,
   CreateAccumulator
 >([
   ["$sum", () => new Sum()],
   ["$avg", () => new Average()],
-  ["$min", (collation) => new Extreme(-1, collation)],
-  ["$max", (collation) => new Extreme(1, collation)],
+  ["$min", (collation) => new MinMaxAccumulator(-1, collation)],
+  ["$max", (collation) => new MinMaxAccumulator(1, collation)],
   ["$first", () => new First()],
   ["$last", () => new Last()],
   ["$push", () => new PushAccumulator()],
   ["$addToSet", (collation) => new ValueSet(collation)],
-  ["$stdDevPop", () => new Deviation(0)],
-  ["$stdDevSamp", () => new Deviation(1)],
+  ["$stdDevPop", () => new StdDevAccumulator(0)],
+  ["$stdDevSamp", () => new StdDevAccumulator(1)],
   ["$mergeObjects", () => new MergeObjectsAccumulator()],
 ]);
 
 type CreateNumbered = (count: number, collation: Collation | undefined) => ValueAccumulator;
 
 /** The accumulators that take a parameter `n` and keep up to n values. */
-export const nValueAccumulators: ReadonlyMap<string, CreateNumbered> = new Map<
+export const accumulatorFactoriesWithN: ReadonlyMap<string, CreateNumbered> = new Map<
   string,
   CreateNumbered
 >([
   ["$firstN", (count) => new FirstN(count)],
   ["$lastN", (count) => new LastN(count)],
-  ["$minN", (count, collation) => new ExtremeN(count, 1, collation)],
-  ["$maxN", (count, collation) => new ExtremeN(count, -1, collation)],
+  ["$minN", (count, collation) => new MinMaxNAccumulator(count, 1, collation)],
+  ["$maxN", (count, collation) => new MinMaxNAccumulator(count, -1, collation)],
 ]);
 
 class Sum implements ValueAccumulator {
   readonly heldBytes = NUMBERS_BYTES;
-  readonly #sum = new NumberSum();
+  readonly #sum = new NumberSumAccumulator();
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (isNumeric(value)) this.#sum.add(value);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     return this.#sum.total;
   }
 }
 
 class Average implements ValueAccumulator {
   readonly heldBytes = NUMBERS_BYTES;
-  readonly #sum = new NumberSum();
+  readonly #sum = new NumberSumAccumulator();
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (isNumeric(value)) this.#sum.add(value);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     const { count, total } = this.#sum;
     return count === 0 ? null : divide(total, count);
   }
 }
 
 /** Implements $min and $max. Null and missing values are ignored. */
-class Extreme implements ValueAccumulator {
+class MinMaxAccumulator implements ValueAccumulator {
   readonly #sign: -1 | 1;
   readonly #collation: Collation | undefined;
   #value: BsonValue | undefined;
@@ -138,7 +138,7 @@ class Extreme implements ValueAccumulator {
     return (this.#bytes ??= measureValueMemory(this.#value));
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (isNullish(value)) return;
     const current = this.#value;
     const isBetter =
@@ -160,46 +160,46 @@ class Extreme implements ValueAccumulator {
     this.#bytes = undefined;
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     return this.#value ?? null;
   }
 }
 
 class First implements ValueAccumulator {
   isFull = false;
-  #value: MaybeValue;
+  #value: ValueOrMissing;
   #bytes: number | undefined;
 
   get heldBytes(): number {
     return (this.#bytes ??= measureValueMemory(this.#value));
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (this.isFull) return;
     this.#value = value;
     this.#bytes = undefined;
     this.isFull = true;
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     return this.#value;
   }
 }
 
 class Last implements ValueAccumulator {
-  #value: MaybeValue;
+  #value: ValueOrMissing;
   #bytes: number | undefined;
 
   get heldBytes(): number {
     return (this.#bytes ??= measureValueMemory(this.#value));
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     this.#value = value;
     this.#bytes = undefined;
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     return this.#value;
   }
 }
@@ -212,13 +212,13 @@ class PushAccumulator implements ValueAccumulator {
     return this.#bytes;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (value === undefined) return;
     this.#values.push(value);
     this.#bytes += measureValueMemory(value);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     countCpuWork(this.#values.length >> 3);
     return this.#values.slice();
   }
@@ -237,7 +237,7 @@ class ValueSet implements ValueAccumulator {
     return this.#bytes;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (value !== undefined) this.#keep(groupKey(value, this.#collation), value);
   }
 
@@ -251,14 +251,14 @@ class ValueSet implements ValueAccumulator {
     this.#bytes += MEMBER_BYTES + measureValueMemory(value) + key.length;
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     countCpuWork(this.#values.size);
     return this.#values.values();
   }
 }
 
 /** Computes the standard deviation in constant memory with Welford's algorithm. */
-class Deviation implements ValueAccumulator {
+class StdDevAccumulator implements ValueAccumulator {
   readonly heldBytes = NUMBERS_BYTES;
   /** Bessel's correction: 1 for a sample, and 0 for a population. */
   readonly #correction: 0 | 1;
@@ -270,7 +270,7 @@ class Deviation implements ValueAccumulator {
     this.#correction = missing;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (!isNumeric(value)) return;
     const number = toDouble(value);
     const delta = number - this.#mean;
@@ -279,7 +279,7 @@ class Deviation implements ValueAccumulator {
     this.#squares += delta * (number - this.#mean);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     const count = this.#count - this.#correction;
     return count <= 0 ? null : toBsonDouble(Math.sqrt(this.#squares / count));
   }
@@ -293,13 +293,13 @@ class MergeObjectsAccumulator implements ValueAccumulator {
     return this.#bytes;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     // Overwritten fields stay in the estimate, because measuring the merged result would be slower.
     if (isDocument(value)) this.#bytes += measureValueMemory(value);
-    mergeInto(this.#fields, value);
+    mergeDocumentFieldsInto(this.#fields, value);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     return new Map(this.#fields);
   }
 }
@@ -321,40 +321,40 @@ class FirstN implements ValueAccumulator {
     return this.#values.length === this.#count;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (this.isFull) return;
     this.#values.push(value ?? null);
     this.#bytes += measureValueMemory(value);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     countCpuWork(this.#values.length >> 3);
     return this.#values.slice();
   }
 }
 
 class LastN implements ValueAccumulator {
-  readonly #values: LastValues;
+  readonly #values: LastNValuesBuffer;
 
   constructor(count: number) {
-    this.#values = new LastValues(count);
+    this.#values = new LastNValuesBuffer(count);
   }
 
   get heldBytes(): number {
     return this.#values.heldBytes;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     this.#values.add(value ?? null);
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     return this.#values.values;
   }
 }
 
 /** Implements $minN and $maxN. Null and missing values are ignored. */
-class ExtremeN implements ValueAccumulator {
+class MinMaxNAccumulator implements ValueAccumulator {
   readonly #values: TopNByKey<BsonValue>;
   readonly #sign: 1 | -1;
   readonly #collation: Collation | undefined;
@@ -370,7 +370,7 @@ class ExtremeN implements ValueAccumulator {
     return this.#values.heldBytes;
   }
 
-  add(value: MaybeValue): void {
+  add(value: ValueOrMissing): void {
     if (!isNullish(value)) this.#values.add(value, () => value);
   }
 
@@ -381,7 +381,7 @@ class ExtremeN implements ValueAccumulator {
     });
   }
 
-  result(): MaybeValue {
+  result(): ValueOrMissing {
     return this.#values.values.slice();
   }
 }

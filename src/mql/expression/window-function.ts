@@ -5,20 +5,20 @@
 import type { BsonValue } from "../../bson/types.ts";
 import type { Steps } from "../steps.ts";
 import type { Expression } from "./expression.ts";
-import type { MaybeValue } from "./scope.ts";
+import type { ValueOrMissing } from "./scope.ts";
 
 /**
  * The documents of a partition, indexed in sortBy order. Only their evaluated inputs are
  * accessible, because the documents may be on disk.
  */
-export interface PartitionInputs {
+export interface WindowPartitionInputs {
   readonly count: number;
   /**
    * Returns one of the function's inputs for a document. Throws if evaluating that input failed.
    */
-  inputAt(index: number, input?: number): MaybeValue;
+  inputAt(index: number, input?: number): ValueOrMissing;
   /** Each document's value of the first sortBy field. The array is empty if there is no sortBy. */
-  readonly sortValues: readonly MaybeValue[];
+  readonly sortValues: readonly ValueOrMissing[];
   /** Returns whether a document has the same sort key as the previous document. */
   isTied(index: number): boolean;
   /** Returns the index range of a document's window. The end is exclusive. */
@@ -26,7 +26,7 @@ export interface PartitionInputs {
 }
 
 /** The stage options that determine whether a window function may be used. */
-export interface WindowUsage {
+export interface WindowFunctionCallSite {
   /** The number of fields in sortBy. */
   readonly sortFields: number;
   /** Whether `window` is given. */
@@ -37,7 +37,7 @@ export interface WindowFunction {
   /** The expressions that must be evaluated for each document. */
   readonly inputs: readonly Expression[];
   /** Throws if the function cannot be used with these options. The stage calls it once per use. */
-  checkUse(use: WindowUsage): void;
+  checkUse(use: WindowFunctionCallSite): void;
   /** Lazily yields one result for each document. */
-  evaluate(partition: PartitionInputs): Steps<BsonValue>;
+  evaluate(partition: WindowPartitionInputs): Steps<BsonValue>;
 }

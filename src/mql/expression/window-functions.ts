@@ -8,10 +8,14 @@ import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import { compileExpression } from "./compile-expression.ts";
-import { interpolateNulls, movingAverage } from "./interpolation.ts";
+import { interpolateNulls, updateExpMovingAverage } from "./interpolation.ts";
 import { isNullish } from "./scope.ts";
-import type { MaybeValue } from "./scope.ts";
-import type { PartitionInputs, WindowFunction, WindowUsage } from "./window-function.ts";
+import type { ValueOrMissing } from "./scope.ts";
+import type {
+  WindowPartitionInputs,
+  WindowFunction,
+  WindowFunctionCallSite,
+} from "./window-function.ts";
 import { createCovarianceCompiler, compileDerivative, compileIntegral } from "./window-numbers.ts";
 import { parseWindowParameters } from "./window-parameters.ts";
 
@@ -44,7 +48,7 @@ export function compileWindowFunction(
 }
 
 function ranking(
-  rankOf: (index: number, partition: PartitionInputs, last: number) => number,
+  rankOf: (index: number, partition: WindowPartitionInputs, last: number) => number,
 ): Compile {
   return (argument, _, name) => {
     if (!isDocument(argument) || argument.size > 0) {
@@ -75,7 +79,7 @@ function ranking(
  * Validates the use of a function over the whole partition, which requires `sortBy` and does not
  * allow `window`.
  */
-function checkSorted(name: string, { sortFields, hasWindow }: WindowUsage): void {
+function checkSorted(name: string, { sortFields, hasWindow }: WindowFunctionCallSite): void {
   if (hasWindow) {
     throw mqlError("FailedToParse", `'window' field is not allowed in ${name}`);
   }
@@ -133,7 +137,7 @@ function compileMovingAverage(
       let average: BsonNumber | undefined;
       for (let index = 0; index < count; index++) {
         const value = inputAt(index);
-        if (isNumeric(value)) average = movingAverage(average, value, weight);
+        if (isNumeric(value)) average = updateExpMovingAverage(average, value, weight);
         yield average ?? null;
       }
     },
@@ -199,30 +203,30 @@ function compileLinearFill(
         checkSameType(value, sortValues[0]);
         if (shouldYieldToEventLoop()) yield undefined;
       }
-      const placeAt = (index: number) => positionOf(sortValues[index]);
+      const sortPositionAt = (index: number) => positionOf(sortValues[index]);
       yield* interpolateNulls({
         count,
-        positionAt: placeAt,
+        positionAt: sortPositionAt,
         valueAt: (index) => numberOrNull(inputAt(index)),
       });
     },
   };
 }
 
-function positionOf(value: MaybeValue): BsonNumber {
+function positionOf(value: ValueOrMissing): BsonNumber {
   if (value instanceof BsonDate) return BigInt(value.ms);
   if (isNumeric(value)) return value;
   const text = "$linearFill: the sortBy field must be numeric or a date, but found";
   throw mqlError("TypeMismatch", `${text} ${typeNameOfValue(value)}`);
 }
 
-function checkSameType(a: MaybeValue, b: MaybeValue): void {
+function checkSameType(a: ValueOrMissing, b: ValueOrMissing): void {
   if (a instanceof BsonDate === b instanceof BsonDate) return;
   const text = "$linearFill: the sortBy field must not mix dates and numbers";
   throw mqlError("TypeMismatch", text);
 }
 
-function numberOrNull(value: MaybeValue): BsonNumber | null {
+function numberOrNull(value: ValueOrMissing): BsonNumber | null {
   if (isNullish(value)) return null;
   if (isNumeric(value)) return value;
   const text = "Value to be filled must be numeric or nullish, but found";

@@ -12,8 +12,12 @@ import type { Steps } from "../steps.ts";
 import { compileExpression } from "./compile-expression.ts";
 import type { Expression } from "./expression.ts";
 import { isNullish } from "./scope.ts";
-import type { MaybeValue } from "./scope.ts";
-import type { PartitionInputs, WindowFunction, WindowUsage } from "./window-function.ts";
+import type { ValueOrMissing } from "./scope.ts";
+import type {
+  WindowPartitionInputs,
+  WindowFunction,
+  WindowFunctionCallSite,
+} from "./window-function.ts";
 import { parseWindowParameters } from "./window-parameters.ts";
 
 /**
@@ -55,7 +59,7 @@ function slopeOf(argument: BsonValue, context: QueryContext, name: string): Slop
   return { input: compileExpression(input, context), unit: length };
 }
 
-function checkOneField(name: string, { sortFields }: WindowUsage): void {
+function checkOneField(name: string, { sortFields }: WindowFunctionCallSite): void {
   if (sortFields === 1) return;
   throw mqlError("FailedToParse", `${name} requires a sortBy of one field`);
 }
@@ -91,7 +95,7 @@ export function compileDerivative(
   };
 }
 
-function riseOf(from: MaybeValue, to: MaybeValue): BsonNumber | null {
+function riseOf(from: ValueOrMissing, to: ValueOrMissing): BsonNumber | null {
   if (isNullish(from) || isNullish(to)) return null;
   if (isNumeric(from) && isNumeric(to)) return subtract(to, from);
   throw mqlError(
@@ -110,7 +114,7 @@ interface PositionRule {
   readonly codes: readonly [number, number];
 }
 
-function positionOf(value: MaybeValue, { name, unit, codes }: PositionRule): BsonNumber {
+function positionOf(value: ValueOrMissing, { name, unit, codes }: PositionRule): BsonNumber {
   if (unit !== undefined) {
     if (value instanceof BsonDate) return BigInt(value.ms);
     const text = `${name} with 'unit' expects the sortBy field to be a Date, but found`;
@@ -139,7 +143,7 @@ const ENTRY_WORK = 8;
 
 /** Slides the window over a partition and yields the result for each document. */
 function* slide(
-  partition: PartitionInputs,
+  partition: WindowPartitionInputs,
   content: SlidingState,
   result: () => BsonValue,
 ): Steps<BsonValue> {
@@ -182,7 +186,7 @@ export function compileIntegral(
     inputs: [input],
     checkUse: (use) => checkOneField(name, use),
     evaluate(partition) {
-      const area = new Area((index) => {
+      const area = new SlidingIntegral((index) => {
         const x = positionOf(partition.sortValues[index], {
           name,
           unit,
@@ -200,7 +204,7 @@ export function compileIntegral(
   };
 }
 
-class Area implements SlidingState {
+class SlidingIntegral implements SlidingState {
   readonly #pointAt: (index: number) => Point | undefined;
   /** Indexes of the points that were added; those from #first on are in the window. */
   #held: number[] = [];
@@ -231,8 +235,8 @@ class Area implements SlidingState {
     this.#sum = next === undefined ? 0 : subtract(this.#sum, areaBetween(point, next));
   }
 
-  #heldAt(place: number): Point | undefined {
-    const index = this.#held.at(place);
+  #heldAt(heldIndex: number): Point | undefined {
+    const index = this.#held.at(heldIndex);
     return index === undefined ? undefined : this.#pointAt(index);
   }
 

@@ -5,7 +5,7 @@
 import { HOUR_MS, MINUTE_MS } from "../../base/calendar.ts";
 
 /** Matches a time zone at the start of a string, after optional whitespace. */
-export const zonePattern =
+export const timeZoneRegex =
   /^\s*(?:(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?(?!\d)|([A-Za-z]{1,5})(?![A-Za-z/_]))/;
 
 const hoursByName: Readonly<Record<string, number>> = {
@@ -41,10 +41,10 @@ const hoursByName: Readonly<Record<string, number>> = {
 };
 
 /**
- * Returns the UTC offset in milliseconds for a match of `zonePattern`, or undefined if the name is
- * unknown.
+ * Returns the UTC offset in milliseconds for a match of `timeZoneRegex`, or undefined if the name
+ * is unknown.
  */
-export function offsetOfZone(match: RegExpExecArray): number | undefined {
+export function utcOffsetMsFromZoneMatch(match: RegExpExecArray): number | undefined {
   const [, sign, hours, minutes = 0, name] = match;
   if (name === undefined) {
     const offset = Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS;

@@ -20,7 +20,7 @@ import {
   bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
+import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { runInterruptibly, isLargeRaw } from "../large-values.ts";
 import type { Pausable } from "../steps.ts";
@@ -181,7 +181,7 @@ function collatedTest(
   }
   return (bytes, type, at) => {
     if (!isStringType(type)) return false;
-    if (text.length > FOLD_PIECE_LENGTH && int32At(bytes, at) > FOLD_PIECE_LENGTH) {
+    if (text.length > FOLD_CHUNK_CHARACTERS && int32At(bytes, at) > FOLD_CHUNK_CHARACTERS) {
       return accepts(runInterruptibly(compareLong(bytes, at)));
     }
     return accepts(compareText(textAt(bytes, at), text));

@@ -9,7 +9,11 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compileComparisonTest } from "./compare-test.ts";
-import { checkFilterShapeSizes, compileNearDistance, compileTextScore } from "./document-rank.ts";
+import {
+  checkFilterGeoShapeLimits,
+  compileNearDistance,
+  compileTextScore,
+} from "./document-rank.ts";
 import { compileFieldsTest } from "./field-test.ts";
 import type { Filter } from "./filter.ts";
 import type { FilterNode } from "./filter-node.ts";
@@ -47,7 +51,7 @@ export function compileFilter(filter: BsonDocument, context: QueryContext): Filt
 
 /** Works like compileFilter(), but takes a filter that is already parsed. */
 export function compileFilterNode(node: FilterNode, context: QueryContext): Filter {
-  checkFilterShapeSizes(node, context);
+  checkFilterGeoShapeLimits(node, context);
   const compiler = new FilterCompiler(context);
   const test = compiler.document(node);
   let position: ((document: Buffer) => number | undefined) | undefined;
@@ -224,7 +228,7 @@ class FilterCompiler {
    * element's index.
    */
   #elementTest(test: ValueTest): ValueTest {
-    const place = this.#matchPosition;
+    const matchPosition = this.#matchPosition;
     return (bytes, type, at) => {
       if (type !== bsonTypes.array) return false;
       let next = at + 4;
@@ -233,7 +237,7 @@ class FilterCompiler {
         if (element === 0) return false;
         const valueAt = offsetAfterName(bytes, next + 1);
         if (test(bytes, element, valueAt)) {
-          place.position = each;
+          matchPosition.position = each;
           return true;
         }
         next = endOfValue(bytes, element, valueAt);
@@ -258,10 +262,10 @@ class FilterCompiler {
     }
     if (!("path" in node)) return () => undefined;
     const test = this.document(node);
-    const place = this.#matchPosition;
+    const matchPosition = this.#matchPosition;
     return (document) => {
-      place.position = -1;
-      return test(document, 0) && place.position >= 0 ? place.position : undefined;
+      matchPosition.position = -1;
+      return test(document, 0) && matchPosition.position >= 0 ? matchPosition.position : undefined;
     };
   }
 }

@@ -5,11 +5,11 @@
 import type { QueryContext } from "../query-context.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { checkQueryGeometries } from "./geo/check-geometry.ts";
-import { checkShapeSizes } from "./geo/check-shape-sizes.ts";
-import { indexKindsFor, isNearCondition, parseNear } from "./geo/near-distance.ts";
+import { checkVertexAndRingLimits } from "./geo/check-shape-sizes.ts";
+import { geoIndexKindsForNear, isNearCondition, parseNearCondition } from "./geo/near-distance.ts";
 import { createNearestLocationFinder } from "./geo/nearest-location.ts";
 import { geoError } from "./geo/coordinates.ts";
-import { checkGeoIndex, checkTextPrefix } from "./search-indexes.ts";
+import { requireUsableGeoIndex, requireTextIndexPrefixEquality } from "./search-indexes.ts";
 import { compileTextSearch } from "./text/text-search.ts";
 
 type Rank<T> = ((document: Buffer) => T) | undefined;
@@ -18,10 +18,10 @@ type Rank<T> = ((document: Buffer) => T) | undefined;
  * Throws if the geo shapes of a query are too large. Stored validators and partial filters are
  * exempt, because they must always compile.
  */
-export function checkFilterShapeSizes(node: FilterNode, { searchIndexes }: QueryContext): void {
+export function checkFilterGeoShapeLimits(node: FilterNode, { searchIndexes }: QueryContext): void {
   if (searchIndexes === undefined) return;
   const geo = nodesIn(node).filter((each) => each.kind === "geo");
-  if (geo.length > 0) checkShapeSizes(geo.map(({ shape }) => shape));
+  if (geo.length > 0) checkVertexAndRingLimits(geo.map(({ shape }) => shape));
 }
 
 /**
@@ -43,9 +43,9 @@ export function compileNearDistance(
   if (!conjuncts.includes(near)) throw geoError("geo $near must be top-level expr");
   const { path, shape } = near;
   if (searchIndexes !== undefined) {
-    checkGeoIndex(searchIndexes, { path, kinds: indexKindsFor(shape) }, conjuncts);
+    requireUsableGeoIndex(searchIndexes, { path, kinds: geoIndexKindsForNear(shape) }, conjuncts);
   }
-  const nearest = createNearestLocationFinder(path, parseNear(shape));
+  const nearest = createNearestLocationFinder(path, parseNearCondition(shape));
   return (document) => nearest(document)?.distance;
 }
 
@@ -56,7 +56,7 @@ export function compileTextScore(node: FilterNode, { searchIndexes }: QueryConte
   if (all.length > 1) throw geoError("Too many text expressions");
   const index = searchIndexes?.text;
   const { score } = compileTextSearch(text.search, index);
-  if (index !== undefined) checkTextPrefix(index, conjunctsOf(node));
+  if (index !== undefined) requireTextIndexPrefixEquality(index, conjunctsOf(node));
   return score;
 }
 

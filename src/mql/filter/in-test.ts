@@ -9,9 +9,9 @@ import { encodeOrderedKey, orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt } from "../../bson/read.ts";
 import { bsonTypes, isNumeric, ObjectId, bsonTypeOf } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
-import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
+import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
-import { compareNowOrInSteps } from "../compare-large.ts";
+import { comparePausablyIfLarge } from "../compare-large.ts";
 import { isLargeRaw, isLargeValue } from "../large-values.ts";
 import { shouldYieldToEventLoop, createInterruptibleLazy } from "../pauses.ts";
 import { sortedInSteps } from "../sorted-runs.ts";
@@ -58,7 +58,7 @@ export function compileMembershipTest(values: BsonArray, collation?: Collation):
 type Sorted = () => BsonArray;
 
 function sortedBy(values: BsonArray, collation: Collation | undefined): Pausable<BsonArray> {
-  return sortedInSteps(values, (a, b) => compareNowOrInSteps(a, b, collation?.compareText));
+  return sortedInSteps(values, (a, b) => comparePausablyIfLarge(a, b, collation?.compareText));
 }
 
 /** Collects the keys of the values, skipping values for which `keyOf` returns undefined. */
@@ -117,11 +117,11 @@ function* collatedTest(
   const { compareText } = collation;
   const wanted = values.filter(isText);
   if (wanted.length === 0) return () => false;
-  const hasLong = wanted.some((each) => stringOrSymbolText(each).length > FOLD_PIECE_LENGTH);
+  const hasLong = wanted.some((each) => stringOrSymbolText(each).length > FOLD_CHUNK_CHARACTERS);
   const fold = (each: BsonValue): string => collation.foldText(stringOrSymbolText(each));
   const folded = hasLong ? undefined : yield* setOf(wanted, fold);
   return (bytes, _type, at) => {
-    const isShort = int32At(bytes, at) <= FOLD_PIECE_LENGTH;
+    const isShort = int32At(bytes, at) <= FOLD_CHUNK_CHARACTERS;
     if (folded && isShort) return folded.has(fold(textAt(bytes, at)));
     // Sorting comes first because it can yield to the event loop, and the string would otherwise be
     // decoded again after each interruption.

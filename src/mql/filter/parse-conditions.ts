@@ -54,7 +54,7 @@ export function parseConditions(
 }
 
 /** Combines nodes with AND, omitting nodes that always match. */
-export function conjunction(nodes: readonly FilterNode[]): FilterNode {
+export function combineNodesWithAnd(nodes: readonly FilterNode[]): FilterNode {
   const filters = nodes.filter(({ kind }) => kind !== "always");
   const [first] = filters;
   if (first === undefined) return { kind: "always" };
@@ -171,7 +171,7 @@ function negation({ path, value, parseElement }: Condition): FilterNode {
   }
   if (!isDocument(value)) throw operatorError("$not", "$not needs a regex or a document");
   if (value.size === 0) throw operatorError("$not", "$not cannot be empty");
-  return { kind: "not", filter: conjunction(parseConditions(path, value, parseElement)) };
+  return { kind: "not", filter: combineNodesWithAnd(parseConditions(path, value, parseElement)) };
 }
 
 function existence({ path, value }: Condition): FilterNode {

@@ -9,33 +9,35 @@ import { mqlError } from "../mql-error.ts";
 import type { FilterNode } from "./filter-node.ts";
 import {
   createComparisonNode,
-  conjunction,
+  combineNodesWithAnd,
   parseConditions,
   operatorError,
 } from "./parse-conditions.ts";
 
 /** The position of a filter. Some operators are allowed only on the top-level document. */
-export interface FilterPosition {
+export interface FilterNesting {
   readonly isTop: boolean;
 }
 
 /** Throws an mqlError for a filter that is not valid. */
 export function parseFilter(
   filter: BsonDocument,
-  place: FilterPosition = { isTop: true },
+  nesting: FilterNesting = { isTop: true },
 ): FilterNode {
   const nodes: FilterNode[] = [];
   for (const [name, value] of filter) {
-    const node = name.startsWith("$") ? parseOperator(name, value, place) : parseField(name, value);
+    const node = name.startsWith("$")
+      ? parseOperator(name, value, nesting)
+      : parseField(name, value);
     nodes.push(node);
   }
-  return conjunction(nodes);
+  return combineNodesWithAnd(nodes);
 }
 
 function parseField(path: string, value: BsonValue): FilterNode {
   if (value instanceof BsonRegex) return { kind: "regex", path, regex: value };
   if (!isOperatorDocument(value)) return createComparisonNode(path, "eq", value);
-  return conjunction(parseConditions(path, value, parseElement));
+  return combineNodesWithAnd(parseConditions(path, value, parseElement));
 }
 
 /**
@@ -51,16 +53,16 @@ export function isOperatorDocument(value: BsonValue): value is BsonDocument {
 const references = new Set(["$ref", "$id", "$db"]);
 const lists = { $and: "and", $or: "or", $nor: "nor" } as const;
 
-function parseOperator(name: string, value: BsonValue, place: FilterPosition): FilterNode {
+function parseOperator(name: string, value: BsonValue, nesting: FilterNesting): FilterNode {
   switch (name) {
     case "$and":
     case "$or":
     case "$nor":
-      return { kind: lists[name], filters: parseList(name, value, place) };
+      return { kind: lists[name], filters: parseList(name, value, nesting) };
     case "$comment":
       return { kind: "always" };
     case "$expr":
-      if (!place.isTop)
+      if (!nesting.isTop)
         throw operatorError(name, "$expr can only be applied to the top-level document");
       return { kind: "expression", expression: value };
     case "$sampleRate":
@@ -76,18 +78,18 @@ function parseOperator(name: string, value: BsonValue, place: FilterPosition): F
     case "$alwaysFalse":
       return { kind: name === "$alwaysTrue" ? "always" : "never" };
     case "$text":
-      if (!place.isTop)
+      if (!nesting.isTop)
         throw operatorError(name, "$text can only be applied to the top-level document");
       if (!isDocument(value)) throw operatorError(name, "$text expects an object");
       return { kind: "text", search: value };
     case "$where":
-      if (!place.isTop)
+      if (!nesting.isTop)
         throw operatorError(name, "$where can only be applied to the top-level document");
       if (value instanceof Code) return { kind: "script", script: value.code };
       if (typeof value === "string") return { kind: "script", script: value };
       throw operatorError(name, "$where got bad type");
     default:
-      if (references.has(name) && !place.isTop) return createComparisonNode(name, "eq", value);
+      if (references.has(name) && !nesting.isTop) return createComparisonNode(name, "eq", value);
       throw operatorError(
         name,
         `unknown top level operator: ${name}. If you have a field name that starts with a '$' ` +
@@ -96,13 +98,13 @@ function parseOperator(name: string, value: BsonValue, place: FilterPosition): F
   }
 }
 
-function parseList(name: string, value: BsonValue, place: FilterPosition): readonly FilterNode[] {
+function parseList(name: string, value: BsonValue, nesting: FilterNesting): readonly FilterNode[] {
   if (!isArray(value)) throw operatorError(name, `${name} must be an array`);
   if (value.length === 0) throw operatorError(name, "$and/$or/$nor must be a nonempty array");
   return value.map((each) => {
     if (!isDocument(each))
       throw operatorError(name, "$or/$and/$nor entries need to be full objects");
-    return parseFilter(each, place);
+    return parseFilter(each, nesting);
   });
 }
 
@@ -143,7 +145,7 @@ function parseElement(path: string, value: BsonValue): FilterNode {
   if (!isDocument(value)) throw operatorError("$elemMatch", "$elemMatch needs an Object");
   const [first = ""] = value.keys();
   if (first.startsWith("$") && !documentOperators.has(first)) {
-    const filter = conjunction(parseConditions("", value, parseElement));
+    const filter = combineNodesWithAnd(parseConditions("", value, parseElement));
     return { kind: "elementValue", path, filter };
   }
   return { kind: "elementDocument", path, filter: parseFilter(value, { isTop: false }) };

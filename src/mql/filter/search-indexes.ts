@@ -13,7 +13,7 @@ export interface GeoIndex {
   readonly prefix: readonly string[];
 }
 
-export interface SearchIndexes {
+export interface TextAndGeoIndexes {
   readonly text?: TextIndex | undefined;
   /** The collection's geo indexes. If omitted, geo queries are allowed without an index. */
   readonly geo?: readonly GeoIndex[] | undefined;
@@ -35,8 +35,8 @@ export function nearNotAllowedError(): Error {
  * Throws unless a geo index can serve the query. `others` holds the filter's top-level AND
  * conditions.
  */
-export function checkGeoIndex(
-  { geo }: SearchIndexes,
+export function requireUsableGeoIndex(
+  { geo }: TextAndGeoIndexes,
   near: { readonly path: string; readonly kinds: readonly string[] },
   others: readonly FilterNode[],
 ): void {
@@ -50,7 +50,10 @@ export function checkGeoIndex(
   if (!isThere) throw noPlan("unable to find index for $geoNear query");
 }
 
-export function checkTextPrefix({ prefix }: TextIndex, others: readonly FilterNode[]): void {
+export function requireTextIndexPrefixEquality(
+  { prefix }: TextIndex,
+  others: readonly FilterNode[],
+): void {
   const isEqual = (path: string) =>
     others.some((node) => {
       return node.kind === "compare" && node.operator === "eq" && node.path === path;

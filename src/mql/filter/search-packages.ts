@@ -36,7 +36,7 @@ export const stemmers: Readonly<Record<string, () => Stemmer>> = {
 
 let loadedS2: typeof s2 | undefined;
 
-export function loadS2(): typeof s2 {
+export function loadS2GeometryLibrary(): typeof s2 {
   // Load the production build directly, because the package's entry point would also bring its
   // development build into the bundle.
   return (loadedS2 ??= require("s2js/dist/s2js.cjs.production.min.js").s2 as typeof s2);

@@ -2,10 +2,10 @@
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { CompiledAccumulator } from "../expression/accumulator.ts";
-import { needsInput } from "../expression/accumulator.ts";
+import { accumulatorNeedsInput } from "../expression/accumulator.ts";
 import { compileAccumulator } from "../expression/accumulators.ts";
 import type { Variables } from "../expression/expression.ts";
-import type { MaybeValue } from "../expression/scope.ts";
+import type { ValueOrMissing } from "../expression/scope.ts";
 import type { ValueAccumulator } from "../expression/value-accumulators.ts";
 import { LARGE_VALUE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
@@ -38,7 +38,7 @@ export interface AccumulatorInputs {
    * are evaluated.
    */
   values: GroupAccumulators | undefined;
-  readonly into: MaybeValue[];
+  readonly into: ValueOrMissing[];
 }
 
 export class GroupFields {
@@ -100,14 +100,15 @@ export class GroupFields {
     for (let at = 0; at < fields.length; at++) {
       const { slot, rule, isSmall } = fields[at] as GroupField;
       const accumulator = isSmall ? undefined : values?.[at];
-      if (accumulator !== undefined && !needsInput(accumulator, document)) into[at] = undefined;
+      if (accumulator !== undefined && !accumulatorNeedsInput(accumulator, document))
+        into[at] = undefined;
       else if (slot !== undefined && hasSlots) into[at] = slots.value(slot);
       else into[at] = rule.input.evaluate(document, this.#variables);
     }
   }
 
   /** Adds the inputs of one document to a group, and returns the group's growth in bytes. */
-  add(values: GroupAccumulators, inputs: readonly MaybeValue[]): number {
+  add(values: GroupAccumulators, inputs: readonly ValueOrMissing[]): number {
     const fields = this.#fields;
     let more = 0;
     for (let at = 0; at < fields.length; at++) {
@@ -121,7 +122,7 @@ export class GroupFields {
   }
 
   /** Whether the inputs need addInSteps(). */
-  hasLarge(values: GroupAccumulators, inputs: readonly MaybeValue[]): boolean {
+  hasLarge(values: GroupAccumulators, inputs: readonly ValueOrMissing[]): boolean {
     for (let at = 0; at < inputs.length; at++) {
       const input = inputs[at] ?? null;
       if (typeof input === "object" && values[at]?.addInSteps === undefined) continue;
@@ -131,7 +132,7 @@ export class GroupFields {
   }
 
   /** Works like add(), but yields to the event loop while it processes large inputs. */
-  *addInSteps(values: GroupAccumulators, inputs: readonly MaybeValue[]): Pausable<number> {
+  *addInSteps(values: GroupAccumulators, inputs: readonly ValueOrMissing[]): Pausable<number> {
     let more = 0;
     for (const [at, accumulator] of values.entries()) {
       const input = inputs[at];
@@ -148,7 +149,7 @@ export class GroupFields {
   /**
    * Packs inputs into a document whose field names are their indexes. Missing inputs are omitted.
    */
-  static pack(inputs: readonly MaybeValue[]): Map<string, BsonValue> {
+  static pack(inputs: readonly ValueOrMissing[]): Map<string, BsonValue> {
     const document = new Map<string, BsonValue>();
     for (const [at, input] of inputs.entries()) {
       if (input !== undefined) document.set(String(at), input);
@@ -156,7 +157,7 @@ export class GroupFields {
     return document;
   }
 
-  unpack(document: BsonDocument): readonly MaybeValue[] {
+  unpack(document: BsonDocument): readonly ValueOrMissing[] {
     return this.#fields.map((_, at) => document.get(String(at)));
   }
 

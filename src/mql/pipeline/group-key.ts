@@ -8,8 +8,8 @@ import {
 } from "../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { checkCombiningMarks } from "../collation-limits.ts";
-import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
+import { checkCombiningMarkLimit } from "../collation-limits.ts";
+import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
 import { runInterruptibly, isLargeValue } from "../large-values.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
@@ -35,7 +35,7 @@ export function groupKey(value: BsonValue | undefined, collation?: Collation): s
  * loop.
  */
 export function isSlowToCompare(value: BsonValue): boolean {
-  return typeof value === "string" ? value.length > FOLD_PIECE_LENGTH : isLargeValue(value);
+  return typeof value === "string" ? value.length > FOLD_CHUNK_CHARACTERS : isLargeValue(value);
 }
 
 /**
@@ -71,7 +71,7 @@ export function* groupKeyInSteps(value: BsonValue, collation?: Collation): Pausa
 /** Returns a copy of the value with every string folded by the collation. */
 function folded(value: BsonValue, collation: Collation): BsonValue {
   if (typeof value === "string") {
-    checkCombiningMarks(value);
+    checkCombiningMarkLimit(value);
     return collation.foldText(value);
   }
   if (isArray(value)) return value.map((each) => folded(each, collation));

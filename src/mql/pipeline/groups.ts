@@ -9,7 +9,7 @@
 import { countCpuWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
-import type { MaybeValue } from "../expression/scope.ts";
+import type { ValueOrMissing } from "../expression/scope.ts";
 import type { ValueAccumulator } from "../expression/value-accumulators.ts";
 import { LargeMap } from "../large-map.ts";
 import { decodeInSteps } from "../large-values.ts";
@@ -104,7 +104,7 @@ class Groups {
   /** The results of the last read() call. */
   readonly #inputs: AccumulatorInputs;
   #group: Group | undefined;
-  #id: MaybeValue;
+  #id: ValueOrMissing;
   #key = "";
 
   constructor(plan: GroupPlan) {
@@ -161,7 +161,7 @@ class Groups {
     return this.#isOverBudget() ? this.#spill() : undefined;
   }
 
-  *#addLarge({ values }: Group, inputs: readonly MaybeValue[]): Pausable<void> {
+  *#addLarge({ values }: Group, inputs: readonly ValueOrMissing[]): Pausable<void> {
     this.#held.add(yield* this.#plan.fields.addInSteps(values, inputs));
     if (this.#isOverBudget()) yield* this.#spill();
   }

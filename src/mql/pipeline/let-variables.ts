@@ -5,7 +5,7 @@
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { Expression } from "../expression/expression.ts";
-import { checkNewVariable } from "../expression/references.ts";
+import { checkUserVariableName } from "../expression/references.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { computeYieldingIfSlow } from "../pauses.ts";
 import { subPipelineContext } from "../query-context.ts";
@@ -28,7 +28,7 @@ export class LetVariables {
     this.spec = spec;
     this.#outer = outer;
     this.#expressions = [...spec].map(([name, value]) => {
-      checkNewVariable(name);
+      checkUserVariableName(name);
       return [name, compileExpression(value, outer)];
     });
     this.fields = unionOfFields(this.#expressions.map(([, { fields }]) => fields));

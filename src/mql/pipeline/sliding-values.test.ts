@@ -4,7 +4,7 @@ import { compareValues } from "../../bson/compare.ts";
 import { Double, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { toDouble } from "../../bson/arithmetic.ts";
-import { valueAccumulators } from "../expression/value-accumulators.ts";
+import { accumulatorFactories } from "../expression/value-accumulators.ts";
 import { createSlidingAccumulator } from "./sliding-values.ts";
 
 const values: readonly BsonValue[] = Array.from({ length: 300 }, (_, at) => {
@@ -20,7 +20,7 @@ test("sliding accumulators give the same results as recomputing each window", ()
     for (let at = 0; at < values.length; at++) {
       sliding.add(values[at], at);
       if (at >= length) sliding.remove(values[at - length], at - length);
-      const anew = valueAccumulators.get(operator)?.(undefined);
+      const anew = accumulatorFactories.get(operator)?.(undefined);
       for (const value of values.slice(Math.max(0, at - length + 1), at + 1)) anew?.add(value);
       const found: BsonValue | undefined = sliding.result();
       const wanted: BsonValue | undefined = anew?.result();

@@ -10,7 +10,7 @@ import type { StringComparator } from "../../bson/compare.ts";
 import { Decimal128, toBsonDouble, isNumeric, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { compareInSteps } from "../compare-large.ts";
-import { NumberSum } from "../expression/number-sum.ts";
+import { NumberSumAccumulator } from "../expression/number-sum.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 
@@ -56,7 +56,7 @@ class SlidingSum implements SlidingAccumulator {
   #whole = 0n;
   #longs = 0;
   #doubles = 0;
-  #sum = new NumberSum();
+  #sum = new NumberSumAccumulator();
   /**
    * The number of infinities, NaNs and decimals in the window. Subtraction cannot undo adding them.
    */
@@ -83,7 +83,7 @@ class SlidingSum implements SlidingAccumulator {
       return;
     }
     this.#doubles += sign;
-    if (this.#doubles === 0) this.#sum = new NumberSum();
+    if (this.#doubles === 0) this.#sum = new NumberSumAccumulator();
     else this.#sum.add(toBsonDouble(sign * double));
   }
 

@@ -6,7 +6,7 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileAccumulator } from "../expression/accumulators.ts";
 import type { Expression } from "../expression/expression.ts";
-import type { PartitionInputs } from "../expression/window-function.ts";
+import type { WindowPartitionInputs } from "../expression/window-function.ts";
 import { compileWindowFunction } from "../expression/window-functions.ts";
 import { mongoCodeOf, mqlError } from "../mql-error.ts";
 import type { Steps } from "../steps.ts";
@@ -21,7 +21,7 @@ export interface WindowOutput {
   readonly inputs: readonly Expression[];
   readonly rule: WindowBounds;
   /** Yields one result for each document. The partition's windows must come from `rule`. */
-  run(partition: PartitionInputs): Steps<BsonValue>;
+  run(partition: WindowPartitionInputs): Steps<BsonValue>;
 }
 
 /** The accumulators that cannot be used as window functions. */

@@ -6,7 +6,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
-import type { MaybeValue } from "../expression/scope.ts";
+import type { ValueOrMissing } from "../expression/scope.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import {
   tryWithoutYielding,
@@ -32,10 +32,10 @@ export interface WindowPlan {
 }
 
 /** An evaluated input, or its error. The error is thrown only if a window needs the value. */
-type Cell = MaybeValue | Error;
+type Cell = ValueOrMissing | Error;
 
 interface Column {
-  readonly evaluate: (document: MqlDocument) => MaybeValue;
+  readonly evaluate: (document: MqlDocument) => ValueOrMissing;
   readonly cells: Cell[];
 }
 
@@ -49,7 +49,7 @@ export class WindowPartition {
   readonly #plan: WindowPlan;
   readonly #spool: SpillingDocumentBuffer;
   readonly #held: StageMemoryTracker;
-  readonly #sortValues: MaybeValue[] = [];
+  readonly #sortValues: ValueOrMissing[] = [];
   readonly #ties: boolean[] = [];
   /** The input columns of each output. */
   readonly #columns: readonly (readonly Column[])[];
@@ -73,7 +73,7 @@ export class WindowPartition {
     let bytes = TIE_BYTES;
     this.#ties.push(isTied);
     if (sortValue !== undefined) {
-      const evaluate = (own: MqlDocument): MaybeValue =>
+      const evaluate = (own: MqlDocument): ValueOrMissing =>
         sortValue.evaluate(own, variablesOf(context));
       const first = tryWithoutYielding(evaluate, document);
       const value = first === unfinished ? yield* computeInSlices(evaluate, document) : first;

@@ -2,8 +2,8 @@
 import { countCpuWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { CompiledAccumulator } from "../expression/accumulator.ts";
-import { addNowOrInSteps } from "../expression/value-accumulators.ts";
-import type { PartitionInputs } from "../expression/window-function.ts";
+import { accumulatePausablyIfLarge } from "../expression/value-accumulators.ts";
+import type { WindowPartitionInputs } from "../expression/window-function.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import type { SlidingAccumulator } from "./sliding-values.ts";
@@ -26,7 +26,7 @@ const VALUE_WORK = 4;
 
 export function* accumulateWindows(
   { rule, createSliding }: WindowAccumulator,
-  { count, windowOf, inputAt }: PartitionInputs,
+  { count, windowOf, inputAt }: WindowPartitionInputs,
 ): Steps<BsonValue> {
   const moving =
     createSliding() && new MovingWindow(createSliding as () => SlidingAccumulator, inputAt);
@@ -52,7 +52,9 @@ export function* accumulateWindows(
         to = start;
       }
       for (; to < end; to++) {
-        const steps = accumulator.isFull ? undefined : addNowOrInSteps(accumulator, inputAt(to));
+        const steps = accumulator.isFull
+          ? undefined
+          : accumulatePausablyIfLarge(accumulator, inputAt(to));
         if (steps !== undefined) yield* steps;
         countCpuWork(VALUE_WORK);
         if (shouldYieldToEventLoop()) yield undefined;
@@ -66,13 +68,13 @@ export function* accumulateWindows(
 /** A sliding window and its incremental accumulator. */
 class MovingWindow {
   readonly #create: () => SlidingAccumulator;
-  readonly #inputAt: PartitionInputs["inputAt"];
+  readonly #inputAt: WindowPartitionInputs["inputAt"];
   #content: SlidingAccumulator;
   #start = 0;
   #end = 0;
   #removed = 0;
 
-  constructor(create: () => SlidingAccumulator, inputAt: PartitionInputs["inputAt"]) {
+  constructor(create: () => SlidingAccumulator, inputAt: WindowPartitionInputs["inputAt"]) {
     this.#create = create;
     this.#inputAt = inputAt;
     this.#content = create();
@@ -111,7 +113,7 @@ class MovingWindow {
 /** Implements $first and $last, which read only one document of each window. */
 export function* firstOrLastOfWindows(
   which: "$first" | "$last",
-  { count, windowOf, inputAt }: PartitionInputs,
+  { count, windowOf, inputAt }: WindowPartitionInputs,
 ): Steps<BsonValue> {
   for (let index = 0; index < count; index++) {
     const [start, end] = windowOf(index);

@@ -7,7 +7,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
+import { namespaceExistsInView } from "../../models/namespaces/namespaces.ts";
 import type { CommandGroup, RespClient, SentCommand } from "./command.ts";
 import { selectedNamespace } from "./database-arguments.ts";
 import { transactionRole } from "./in-transaction.ts";
@@ -99,7 +99,7 @@ export function admitLogin({ server: { limits }, account, slot }: RespClient): v
 
 function exists(session: Session, namespace: string): boolean {
   try {
-    return session.readApart((view) => namespaceExistsIn(view, namespace));
+    return session.readApart((view) => namespaceExistsInView(view, namespace));
   } catch (error) {
     if (isCronosError(error) && error.kind === "request") return false;
     throw error;

@@ -8,8 +8,8 @@ import { consumerAccessRequests } from "../../engine/operations/guarded-events.t
 import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
 import {
   baseNamespacePath,
-  databaseOfPath,
-  databasePath,
+  databaseNumberFromPath,
+  numberedDatabasePath,
 } from "../../models/namespaces/databases.ts";
 import { abortIfPermissionsLost } from "../clients.ts";
 import type { UnblockReason } from "../clients.ts";
@@ -156,7 +156,7 @@ export class ConnectedClient implements RespClient {
       resp: this.version,
       "lib-name": this.libraryName,
       "lib-ver": this.libraryVersion,
-      db: databaseOfPath(this.session.namespaceName),
+      db: databaseNumberFromPath(this.session.namespaceName),
       namespace: this.session.namespaceName,
     };
   }
@@ -219,8 +219,8 @@ export class ConnectedClient implements RespClient {
 
   /** Enters the user's home namespace. As in Redis, a login keeps the database number. */
   #enterHomeNamespace(): void {
-    const database = databaseOfPath(this.session.namespaceName);
-    this.session.enterNamespace(databasePath(homeNamespace(this.account.access), database));
+    const database = databaseNumberFromPath(this.session.namespaceName);
+    this.session.enterNamespace(numberedDatabasePath(homeNamespace(this.account.access), database));
   }
 
   onReset(run: () => void): void {

@@ -1,6 +1,9 @@
 /** Parses the arguments that refer to a numbered database or select a namespace. */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
-import { databasePath, DATABASE_COUNT } from "../../models/namespaces/databases.ts";
+import {
+  numberedDatabasePath,
+  DATABASES_PER_NAMESPACE,
+} from "../../models/namespaces/databases.ts";
 import type { SentCommand } from "./command.ts";
 import { int32At, isKeyword } from "./commands/arguments.ts";
 import { ReplyError } from "./reply-error.ts";
@@ -9,7 +12,7 @@ type Command = Omit<SentCommand, "name">;
 
 export function databaseAt(args: readonly Buffer[], at: number): number {
   const database = int32At(args, at);
-  if (database < 0 || database >= DATABASE_COUNT)
+  if (database < 0 || database >= DATABASES_PER_NAMESPACE)
     throw new ReplyError("ERR DB index is out of range");
   return database;
 }
@@ -19,7 +22,7 @@ export function databaseAt(args: readonly Buffer[], at: number): number {
  */
 export function selectedNamespace({ spec, args }: Command, current: string): string | undefined {
   if (spec.name === "select")
-    return tryOrUndefined(() => databasePath(current, databaseAt(args, 0)));
+    return tryOrUndefined(() => numberedDatabasePath(current, databaseAt(args, 0)));
   return spec.group === "namespace" && isKeyword(args[0], "USE") ? args[1]?.toString() : undefined;
 }
 

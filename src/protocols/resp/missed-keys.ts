@@ -4,7 +4,7 @@
  */
 import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { findHeader } from "../../models/keys/keys.ts";
+import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import { keyAccessOptions } from "./access.ts";
 import { commandKeys } from "./command-keys.ts";
 import { isKeyGroup } from "./key-groups.ts";
@@ -26,7 +26,7 @@ export function findMissingKeys(
   if (read.length === 0) return read;
   const view = session.view();
   const keys = session.keys();
-  return read.filter((key) => findHeader(view, keys, key) === undefined);
+  return read.filter((key) => findLiveKeyHeader(view, keys, key) === undefined);
 }
 
 export function notifyKeyMisses({ server, session }: RespClient, missed: readonly Key[]): void {

@@ -4,7 +4,7 @@
  *
  *   +1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "value"
  */
-import { databaseOfPath } from "../../models/namespaces/databases.ts";
+import { databaseNumberFromPath } from "../../models/namespaces/databases.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { redactSecrets } from "../secret-words.ts";
 
@@ -83,7 +83,7 @@ export class Monitors {
     const words = redactSecrets([name, ...args])
       .map(quoteArgument)
       .join(" ");
-    const database = databaseOfPath(namespace);
+    const database = databaseNumberFromPath(namespace);
     const line = Buffer.from(`+${time} [${database} ${address}] ${words}\r\n`, "latin1");
     this.others?.show(line);
     this.show(line);

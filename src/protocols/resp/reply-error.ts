@@ -5,7 +5,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { isPartlyApplied } from "../../base/outcome.ts";
 import { isQuotaRefusal } from "../../engine/limits/subject.ts";
-import { KeyError } from "../../models/keys/key-error.ts";
+import { KeyCommandError } from "../../models/keys/key-error.ts";
 
 /** An error whose message is sent verbatim as the reply. */
 export class ReplyError extends Error {
@@ -32,8 +32,8 @@ const words: Partial<Readonly<Record<ErrorCode, string>>> = {
 };
 
 /** Whether the error's message can be sent verbatim as the reply. */
-export function isReplyError(thrown: unknown): thrown is ReplyError | KeyError {
-  return thrown instanceof ReplyError || thrown instanceof KeyError;
+export function isReplyError(thrown: unknown): thrown is ReplyError | KeyCommandError {
+  return thrown instanceof ReplyError || thrown instanceof KeyCommandError;
 }
 
 /** Returns the text of the error reply for any thrown value. */

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { CronosError, errorCodes } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import { KeyError, KeyLimitError } from "../../models/keys/key-error.ts";
+import { KeyCommandError, KeyCommandLimitError } from "../../models/keys/key-error.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { errorText, ReplyError, TransactionAbortError } from "./reply-error.ts";
 import { isFatalToTransaction, toSerializableError } from "./transaction-failure.ts";
@@ -19,10 +19,10 @@ test("isFatalToTransaction() classifies by type and code, also in another proces
   );
   const cases: readonly (readonly [Error, boolean])[] = [
     [new ReplyError("ERR x"), false],
-    [new KeyError("ERR x"), false],
+    [new KeyCommandError("ERR x"), false],
     [mqlError("BadValue", "x"), false],
     [new TransactionAbortError("ERR x"), true],
-    [new KeyLimitError("ERR x"), true],
+    [new KeyCommandLimitError("ERR x"), true],
     [mqlError("BSONObjectTooLarge", "x"), true],
     [new TypeError("x"), true],
   ];

@@ -7,7 +7,7 @@
  * abort a transaction started by BEGIN, unless a single command was too large.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
-import { KeyLimitError } from "../../models/keys/key-error.ts";
+import { KeyCommandLimitError } from "../../models/keys/key-error.ts";
 import { mongoCodeOf, mongoCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { convertUnknownOutcomeToAbort } from "../../sharding/links/local-shard.ts";
@@ -36,7 +36,7 @@ const failureCodes: ReadonlySet<string | undefined> = new Set([
 
 export function isFatalToTransaction(error: unknown): boolean {
   if (isReplyError(error))
-    return error instanceof TransactionAbortError || error instanceof KeyLimitError;
+    return error instanceof TransactionAbortError || error instanceof KeyCommandLimitError;
   if (!isCronosError(error) || error.kind !== "request" || error.code === "TOO_LARGE") return true;
   if (error.details["failsTransaction"] === true) return true;
   return error.details["isLimit"] === true || documentLimits.has(mongoCodeOf(error));

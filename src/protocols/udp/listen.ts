@@ -14,7 +14,7 @@ import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
-import { normalizeLines } from "../../models/series/lines/normalize-lines.ts";
+import { normalizeEncodingAndNewlines } from "../../models/series/lines/normalize-lines.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
 /** The size at which a batch is written. */
@@ -145,7 +145,7 @@ export class UdpListener {
    */
   #plain(datagram: Buffer): Buffer | undefined {
     try {
-      return normalizeLines(datagram);
+      return normalizeEncodingAndNewlines(datagram);
     } catch (error) {
       this.#counts.datagramsDropped++;
       this.#options.onDropped(isError(error) ? error.message : String(error));

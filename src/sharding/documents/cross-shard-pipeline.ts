@@ -37,7 +37,7 @@ import {
 } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
-import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
+import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { toEncoded } from "../../mql/mql-document.ts";
@@ -217,7 +217,7 @@ class CrossShardPipeline implements PipelineSources {
     if (target === undefined || pipeline.start.kind === "none") {
       return eachBytes(pipeline.run([], this));
     }
-    const split = splitPipeline(asked.pipeline, environment);
+    const split = planShardedPipeline(asked.pipeline, environment);
     const { part = { pipeline: asked.pipeline.slice(0, 1) } } = split ?? {};
     const { pipeline: _, ...options } = { ...asked, bucket: target.bucket.name };
     const shards = reads.shardsOf(target, { ...options, ...(split && { node: split.filter }) });

@@ -28,9 +28,9 @@ import { placementOf, shardKeyOf, shardOfSlot } from "../../models/documents/pla
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
-import { splitFind } from "../../mql/divided/split-find.ts";
-import type { SplitFind } from "../../mql/divided/split-find.ts";
-import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
+import { planShardedFind } from "../../mql/divided/split-find.ts";
+import type { ShardedFindPlan } from "../../mql/divided/split-find.ts";
+import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
 import { parseFilter } from "../../mql/filter/parse-filter.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
@@ -39,7 +39,7 @@ import type { BucketPartCall } from "./part-call.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { needsSnapshots, readPartsIndependently, readPartsConsistently } from "./snapshot-reads.ts";
 
-type Merging = FindRequest & Pick<SplitFind, "merge">;
+type Merging = FindRequest & Pick<ShardedFindPlan, "merge">;
 
 const byId = new ShardKey(bsonDocumentFromFields({ _id: 1 }));
 
@@ -92,13 +92,13 @@ export class DividedReads {
     if (other === undefined)
       return this.#routes.runOn(target, must(first), { name: "find", request });
     const environment = createQueryContext(this.#routes.host.parts, target.bucket, request);
-    const { part, merge } = splitFind(request, environment);
+    const { part, merge } = planShardedFind(request, environment);
     const call = { name: "find", request: { ...request, ...part, skip: undefined } } as const;
     return this.#open(target, call, { ...request, merge });
   }
 
   scan(target: BucketTarget, request: ScanRequest): Promise<DocumentCursor> {
-    const merge: SplitFind["merge"] = (parts) => mergeShardResults(parts, {});
+    const merge: ShardedFindPlan["merge"] = (parts) => mergeShardResults(parts, {});
     return this.#open(target, { name: "scan", request }, { ...request, merge });
   }
 
@@ -146,7 +146,8 @@ export class DividedReads {
    */
   async explain(target: BucketTarget, request: ExplainRequest): Promise<ExplainResult> {
     const environment = createQueryContext(this.#routes.host.parts, target.bucket, request);
-    const split = "pipeline" in request ? splitPipeline(request.pipeline, environment) : undefined;
+    const split =
+      "pipeline" in request ? planShardedPipeline(request.pipeline, environment) : undefined;
     const numbers = this.shardsOf(target, { ...request, ...(split && { node: split.filter }) });
     const call = { name: "explain", request } as const;
     const all = await allSettledOrThrow(

@@ -15,13 +15,13 @@ import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { collectionCount, writeCollectionBody } from "../../models/keys/header.ts";
+import { elementCountFromHeader, writeCollectionCountAndId } from "../../models/keys/header.ts";
 import {
   keyCountPrefix,
   expiryPrefix,
   headerRowPrefix,
-  isLongName,
-  readExpiryKey,
+  needsNameShortening,
+  decodeExpiryRowKey,
   shortenLongName,
 } from "../../models/keys/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -132,7 +132,7 @@ export class CrossShardKeyRunner {
     if (keys.length === 0) return;
     const { space } = this.#session.keys();
     for (const key of keys) {
-      if (isLongName(key)) this.#longKeys.set(shortenLongName(key), key);
+      if (needsNameShortening(key)) this.#longKeys.set(shortenLongName(key), key);
       this.rows.get(space.header(key));
     }
   }
@@ -214,7 +214,7 @@ export class CrossShardKeyRunner {
   #locate(name: Key): readonly number[] {
     const { map } = this.#coordinator;
     const { tail } = parseHeaderRowKey(name);
-    const key = isLongName(tail) ? this.#longKeys.get(tail) : tail;
+    const key = needsNameShortening(tail) ? this.#longKeys.get(tail) : tail;
     if (key === undefined) return map.shards;
     const slot = hashSlotOfKey(keyToBytes(key));
     const owner = map.ownerOf(slot);
@@ -272,7 +272,11 @@ export class CrossShardKeyRunner {
         continue;
       }
       const copy = Buffer.from(header);
-      writeCollectionBody(copy, collectionCount(header), this.#session.keys().watcher.newId());
+      writeCollectionCountAndId(
+        copy,
+        elementCountFromHeader(header),
+        this.#session.keys().watcher.newId(),
+      );
       const target = must(elementsPrefixOfHeader(name, copy));
       const end = keyAfterPrefix(prefix);
       this.#owners.set(target, owner);
@@ -292,7 +296,7 @@ export class CrossShardKeyRunner {
     const prefix = elementsPrefixOfRow(row);
     if (prefix !== undefined) return this.rows.shardOf(prefix) ?? this.#owners.get(prefix);
     if (!row.startsWith(expiryPrefix)) return must(this.#owners.get(row));
-    const { namespaceId, tail } = readExpiryKey(row);
+    const { namespaceId, tail } = decodeExpiryRowKey(row);
     return must(this.#owners.get(headerRowPrefix + encodeKeyU32(namespaceId) + tail));
   }
 

@@ -17,8 +17,8 @@ import { createPerShardArray } from "../../cluster/links.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { KeyWaitHandle, KeyWaitRequest } from "../../engine/keys/key-waiters.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { headerType } from "../../models/keys/header.ts";
-import { findHeader } from "../../models/keys/keys.ts";
+import { keyTypeFromHeader } from "../../models/keys/header.ts";
+import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
@@ -237,8 +237,8 @@ export class CrossShardWaits {
     const attempt = (): unknown => {
       checkIsWaiting();
       for (const key of [...earlier.filter((each) => wait.offers.has(each)), offered]) {
-        const header = findHeader(session.view(), session.keys(), key);
-        const isReady = header !== undefined && headerType(header) === request.type;
+        const header = findLiveKeyHeader(session.view(), session.keys(), key);
+        const isReady = header !== undefined && keyTypeFromHeader(header) === request.type;
         const result = isReady || request.noticesRemoval ? request.attempt(key) : undefined;
         if (result !== undefined) return result;
       }

@@ -14,7 +14,7 @@ import {
   elementRowPrefix,
   fieldRowPrefix,
   headerRowPrefix,
-  keysPrefix,
+  keysModelPrefix,
 } from "../../models/keys/rows.ts";
 import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
 import {
@@ -74,7 +74,7 @@ export class FetchedRows implements ReadView {
   }
 
   get(row: Key): Uint8Array | undefined {
-    if (!row.startsWith(keysPrefix)) return this.#local.get(row);
+    if (!row.startsWith(keysModelPrefix)) return this.#local.get(row);
     if (this.#values.has(row)) return this.#values.get(row);
     if (row.startsWith(headerRowPrefix)) this.#missedNames.add(row);
     const body = this.#bodyOf(row);
@@ -90,7 +90,7 @@ export class FetchedRows implements ReadView {
   }
 
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
-    if (!start.startsWith(keysPrefix)) return this.#local.range(start, end, options);
+    if (!start.startsWith(keysModelPrefix)) return this.#local.range(start, end, options);
     assert(
       end !== undefined && !start.startsWith(headerRowPrefix),
       "A scan must stay within one key",

@@ -5,7 +5,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { Keyspace, shortenLongName } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
-import { databaseId } from "../../models/namespaces/databases.ts";
+import { numberedDatabaseId } from "../../models/namespaces/databases.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { ShardKeyAccess } from "../transactions/coordinator.ts";
@@ -56,7 +56,8 @@ export class LockPlan {
     for (const key of keys) {
       const ofShard = this.addShard(this.#coordinator.ownerOf(key));
       pushToMapList(ofShard, namespaceId, key);
-      for (const each of databases) pushToMapList(ofShard, databaseId(namespaceId, each), key);
+      for (const each of databases)
+        pushToMapList(ofShard, numberedDatabaseId(namespaceId, each), key);
     }
     return this;
   }

@@ -14,14 +14,14 @@ import { notRunError } from "../../base/outcome.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
-import { removeAllKeys } from "../../models/keys/generic.ts";
+import { removeKeysInNamespace } from "../../models/keys/generic.ts";
 import { keyCountPrefix, Keyspace } from "../../models/keys/rows.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import {
-  childRowPrefix,
+  namespaceRowPrefix,
   decodeNamespace,
   globalNamespaceId,
-  nextIdKey,
+  nextNamespaceIdKey,
 } from "../../models/namespaces/rows.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -58,8 +58,8 @@ const prefixes: readonly Key[] = [
   usersPrefix,
   limitsPrefix,
   loadedScriptsPrefix,
-  nextIdKey,
-  childRowPrefix,
+  nextNamespaceIdKey,
+  namespaceRowPrefix,
   slotMapKey,
   completedSlotMapVersionKey,
 ];
@@ -203,7 +203,7 @@ export class MetaRowReplicator {
     // Reload the namespaces afterwards if an existing path changes. One transaction can remove a
     // path and assign it to another namespace.
     const isReplaced = changes.some(
-      ([key]) => key.startsWith(childRowPrefix) && shard.tip.get(key),
+      ([key]) => key.startsWith(namespaceRowPrefix) && shard.tip.get(key),
     );
     try {
       for (let at = 0; at < changes.length; at += STEP_ROWS) {
@@ -225,7 +225,7 @@ export class MetaRowReplicator {
     if (of(limitsPrefix).length > 0) this.#parts.limits.reload();
     for (const [, value] of of(slotMapKey)) routes.adopt(decodePlacement(value));
     if (isReplaced) namespaces.reload();
-    if (of(childRowPrefix).some(([, value]) => value === undefined)) this.#purgeSoon();
+    if (of(namespaceRowPrefix).some(([, value]) => value === undefined)) this.#purgeSoon();
   }
 
   #refuse(state: string): void {
@@ -258,7 +258,7 @@ export class MetaRowReplicator {
     void this.#own.tasks.retryUntilDone("Purging keys", () => {
       return shard.execute((tx) => {
         const known = new Set(
-          rowsWithPrefix(tx, childRowPrefix).map(([, row]) => decodeNamespace(row).id),
+          rowsWithPrefix(tx, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
         );
         const nextId = nextNamespaceId(tx);
         for (const [tail] of rowsWithPrefix(tx, keyCountPrefix)) {
@@ -268,7 +268,7 @@ export class MetaRowReplicator {
           // namespace's row arrives.
           if (id === globalNamespaceId || id >= nextId || known.has(id)) continue;
           if (this.outdatedError !== undefined) return;
-          removeAllKeys(tx, space);
+          removeKeysInNamespace(tx, space);
         }
       });
     });

@@ -3,11 +3,11 @@ import type { Key } from "../../base/key.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import {
-  childRowPrefix,
+  namespaceRowPrefix,
   decodeNamespace,
   globalNamespaceId,
 } from "../../models/namespaces/rows.ts";
-import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap/rows.ts";
+import { namespaceIdOfMapRow, allZMapRowsRange, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
@@ -37,7 +37,7 @@ export async function dropOrderedMaps(
     }
     return from;
   };
-  for (let from: Key | undefined = allMapRows.start; from !== undefined;) {
+  for (let from: Key | undefined = allZMapRowsRange.start; from !== undefined;) {
     const start: Key = from;
     from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
     if (from !== undefined) await new Promise<void>((resolve) => clock.soon(resolve));
@@ -49,7 +49,7 @@ export async function dropPurgedOrderedMaps(parts: Dependencies): Promise<void> 
   const { tip } = parts.shard;
   if (firstNamespaceWithMap(tip) === undefined) return;
   const known = new Set(
-    rowsWithPrefix(tip, childRowPrefix).map(([, row]) => decodeNamespace(row).id),
+    rowsWithPrefix(tip, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
   );
   const nextId = nextNamespaceId(tip);
   // Wait until the namespaces' purge is durable, because it could still be rolled back.
@@ -62,8 +62,8 @@ export async function dropPurgedOrderedMaps(parts: Dependencies): Promise<void> 
 /** Returns the id of the first namespace whose ordered map has a row on this shard. */
 export function firstNamespaceWithMap(
   view: ReadView,
-  from: Key = allMapRows.start,
+  from: Key = allZMapRowsRange.start,
 ): number | undefined {
-  const [first] = view.range(from, allMapRows.end, { limit: 1 });
+  const [first] = view.range(from, allZMapRowsRange.end, { limit: 1 });
   return first && namespaceIdOfMapRow(first[0]);
 }

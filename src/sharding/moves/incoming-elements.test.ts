@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyToBytes } from "../../base/key.ts";
 import { partlyMigratedKeyPrefix } from "../../engine/layout/rows.ts";
-import { findKeysFaults } from "../../models/keys/check-keys.ts";
+import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { incomingElementPrefixes } from "./incoming-elements.ts";
 
 test("incomingElementPrefixes() keeps a repair from removing the rows of a key that moves", async () => {
@@ -15,6 +15,6 @@ test("incomingElementPrefixes() keeps a repair from removing the rows of a key t
     tx.put(partlyMigratedKeyPrefix + space.header("hash"), Buffer.alloc(0));
     for (const each of [prefix, space.hashFields("hash")]) tx.put(`${each}row`, Buffer.alloc(1));
   });
-  assert.equal([...findKeysFaults(shard.tip)].length, 2);
-  assert.deepEqual([...findKeysFaults(shard.tip, incomingElementPrefixes(shard.tip))], []);
+  assert.equal([...findKeyIntegrityFaults(shard.tip)].length, 2);
+  assert.deepEqual([...findKeyIntegrityFaults(shard.tip, incomingElementPrefixes(shard.tip))], []);
 });

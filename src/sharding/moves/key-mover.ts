@@ -13,7 +13,11 @@ import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { keyNameFromHeader } from "../../models/keys/header.ts";
-import { readKeyForTransfer, readElementRows, replaceKey } from "../../models/keys/key-transfer.ts";
+import {
+  readKeyForTransfer,
+  readElementRows,
+  replaceKeyFromTransfer,
+} from "../../models/keys/key-transfer.ts";
 import type { ElementRow, KeyTransferData } from "../../models/keys/key-transfer.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { fieldRowPrefix, headerRowPrefix, Keyspace } from "../../models/keys/rows.ts";
@@ -247,7 +251,11 @@ export class KeyMover {
     copy: KeyTransferData | undefined,
   ): void {
     const { clock, keys: watcher } = this.#host;
-    replaceKey(tx, { space: new Keyspace(namespaceId), now: clock.now(), watcher }, { key, copy });
+    replaceKeyFromTransfer(
+      tx,
+      { space: new Keyspace(namespaceId), now: clock.now(), watcher },
+      { key, copy },
+    );
   }
 }
 

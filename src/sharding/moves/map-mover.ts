@@ -15,7 +15,7 @@ import { notRunError } from "../../base/outcome.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
-import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap/rows.ts";
+import { namespaceIdOfMapRow, allZMapRowsRange, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { dropOrderedMaps } from "./drop-maps.ts";
 import { RowMover } from "./row-mover.ts";
 import type { IncomingRowTransfer } from "./row-mover.ts";
@@ -242,7 +242,7 @@ function moving(
 
 export function movingMapRows(isMoving: (namespaceId: number) => boolean): MovingRowSelection {
   return {
-    ranges: [[allMapRows.start, allMapRows.end]],
+    ranges: [[allZMapRowsRange.start, allZMapRowsRange.end]],
     pieceRows: PIECE_ROWS,
     has: (row) => {
       const id = namespaceIdOfMapRow(row);

@@ -17,13 +17,13 @@ import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { createPacingContext, EventLoopPacer } from "../../influxql/select/plan/pacer.ts";
-import { BatchBuilder } from "../../models/series/lines/batch-builder.ts";
+import { WriteBatchBuilder } from "../../models/series/lines/batch-builder.ts";
 import { CachedLineParser } from "../../models/series/lines/cached-line-parser.ts";
 import type { LineParserMetadata } from "../../models/series/lines/cached-line-parser.ts";
-import type { LineSource } from "../../models/series/lines/line-source.ts";
-import type { LineWriter } from "../../models/series/lines/line-writer.ts";
-import { normalizeLines } from "../../models/series/lines/normalize-lines.ts";
-import { splitBatch } from "../../models/series/lines/split-batch.ts";
+import type { LineIngestInput } from "../../models/series/lines/line-source.ts";
+import type { LineProtocolIngester } from "../../models/series/lines/line-writer.ts";
+import { normalizeEncodingAndNewlines } from "../../models/series/lines/normalize-lines.ts";
+import { splitBatchByShard } from "../../models/series/lines/split-batch.ts";
 import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { WriteReport } from "../../models/series/lines/write-report.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -41,10 +41,10 @@ const SLICE_LINES = 2_500;
  */
 const GROUPS_MAX = 100_000;
 
-interface Body extends Omit<LineSource, "report"> {
+interface Body extends Omit<LineIngestInput, "report"> {
   /**
    * Identifies the state of the catalog for which cached series ids are valid. See
-   * LineWriter.generation.
+   * LineProtocolIngester.generation.
    */
   readonly generation: string;
   readonly map: StoredSlotMap;
@@ -70,7 +70,7 @@ export interface DirectWritesDependencies {
   readonly clock: Clock;
   readonly points: ShardRpcClient<PointShardRpcMethods>;
   readonly spread: ShardedPointStore;
-  readonly writer: LineWriter;
+  readonly writer: LineProtocolIngester;
   readonly bypass: WriteFeedBypassSwitch;
 }
 
@@ -92,7 +92,7 @@ export class DirectWrites {
     this.#service = parts.links.offer<Calls>("lines", {
       read: (_from, body, heldId) => {
         if (heldId === undefined) return reader.read(body);
-        const bytes = normalizeLines(must(this.#held.get(heldId)));
+        const bytes = normalizeEncodingAndNewlines(must(this.#held.get(heldId)));
         return reader.read({ ...body, bytes, isForeign: !isUtf8(bytes) });
       },
       learn: (_from, generation, lesson) => reader.knownIn(generation).loadMetadata(lesson),
@@ -103,7 +103,7 @@ export class DirectWrites {
    * Writes a body in the least busy process if possible, and otherwise calls `writeHere`. See
    * LineWriteOffloader.
    */
-  async write(source: LineSource, writeHere: () => Promise<void>): Promise<void> {
+  async write(source: LineIngestInput, writeHere: () => Promise<void>): Promise<void> {
     const { database, report } = source;
     const isPlain = source.bytes.length >= OFFLOADED_BODY_BYTES_MIN && source.isForeign !== true;
     if (!isPlain || !this.#mayBypass(source)) return writeHere();
@@ -116,7 +116,7 @@ export class DirectWrites {
   }
 
   /** Writes a body whose bytes another process holds. Returns false if nothing was stored. */
-  async writeHeld(source: LineSource, held: RemoteWriteBodyRef): Promise<boolean> {
+  async writeHeld(source: LineIngestInput, held: RemoteWriteBodyRef): Promise<boolean> {
     const isCalm = this.#mayBypass(source) && this.#stableDatabases.has(source.database.id);
     if (isCalm && (await this.#writeElsewhere(source, held))) return true;
     if (isCalm) this.#stableDatabases.delete(source.database.id);
@@ -133,7 +133,7 @@ export class DirectWrites {
     return work(id).finally(() => this.#held.delete(id));
   }
 
-  #mayBypass({ policy }: LineSource): boolean {
+  #mayBypass({ policy }: LineIngestInput): boolean {
     const { spread, bypass, links, shard } = this.#parts;
     if (!spread.allowsDirectWrites) return false;
     const areUp = spread.map.shards.every((each) => {
@@ -143,7 +143,7 @@ export class DirectWrites {
     return areUp && shard.isCurrent && shard.cause === undefined && bypass.allows(policy.id);
   }
 
-  async #writeElsewhere(source: LineSource, held?: RemoteWriteBodyRef): Promise<boolean> {
+  async #writeElsewhere(source: LineIngestInput, held?: RemoteWriteBodyRef): Promise<boolean> {
     const { spread, writer } = this.#parts;
     const { generation } = writer;
     // Drain the outbox first, so that points that were acknowledged earlier cannot overwrite these
@@ -172,7 +172,7 @@ export class DirectWrites {
     }, META_SHARD);
   }
 
-  async #broadcastSeries(source: LineSource): Promise<void> {
+  async #broadcastSeries(source: LineIngestInput): Promise<void> {
     const { writer, shard, spread } = this.#parts;
     const lesson = writer.exportMetadata(source);
     const { generation } = writer;
@@ -190,7 +190,7 @@ export class DirectWrites {
  */
 class BodyReader {
   readonly #parts: DirectWritesDependencies;
-  readonly #batch = new BatchBuilder();
+  readonly #batch = new WriteBatchBuilder();
   #known: { readonly generation: string; readonly lines: CachedLineParser } | undefined;
   #map = new SlotMap();
 
@@ -223,7 +223,7 @@ class BodyReader {
       if (pacer.isDue()) await pacer.pause();
       from = lines.read(source, this.#batch, { from, lines: SLICE_LINES });
       if (from < 0) return undefined;
-      parts.push(...splitBatch(this.#batch, (id) => map.ownerOf(seriesHashSlot(id))));
+      parts.push(...splitBatchByShard(this.#batch, (id) => map.ownerOf(seriesHashSlot(id))));
     }
     // Store nothing if the link to the meta shard was lost meanwhile. The meta shard then no longer
     // waits for this write, and may have dropped or moved the series.

@@ -9,13 +9,13 @@
  * the copy starts over.
  */
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { jsonBytes } from "../../models/series/catalog/catalog-rows.ts";
+import { encodeJsonBytes } from "../../models/series/catalog/catalog-rows.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import type { Measurement } from "../../models/series/catalog/measurement.ts";
 import type { RetentionPolicy } from "../../models/series/catalog/retention-policy.ts";
-import { TIME_MIN } from "../../models/series/catalog/series-time.ts";
+import { POINT_TIME_NS_MIN } from "../../models/series/catalog/series-time.ts";
 import { intersectIds } from "../../models/series/index/series-ids.ts";
-import { splitBatch } from "../../models/series/lines/split-batch.ts";
+import { splitBatchByShard } from "../../models/series/lines/split-batch.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { pointCleanupSlotMapKey, decodeSlotMap } from "../../engine/layout/rows.ts";
@@ -105,7 +105,7 @@ export class PointMover {
 
   #settle(tx: Transaction, map: SlotMap): void {
     this.#models.spread.setMap(tx, map.settled());
-    tx.put(pointCleanupSlotMapKey, jsonBytes(map));
+    tx.put(pointCleanupSlotMapKey, encodeJsonBytes(map));
   }
 
   async #copyMeasurement(measurement: Measurement, only?: Uint32Array): Promise<void> {
@@ -123,7 +123,7 @@ export class PointMover {
     let ids: Uint32Array = new Uint32Array();
     let generation = -1;
     let next = 0;
-    let from = TIME_MIN;
+    let from = POINT_TIME_NS_MIN;
     const piece = async (): Promise<boolean> => {
       // List the series again if the index has changed. A dropped series must not be copied,
       // because nothing would remove its points.
@@ -135,7 +135,11 @@ export class PointMover {
       // DELETE. The source shard gets no new points after that.
       if (ids.length === 0 || !this.#policyExists(what) || !spread.map.isMoving) return false;
       const seriesIds = ids.subarray(0, PIECE_SERIES);
-      const reached = await this.#copyPiece(what, seriesIds, ids[0] === next ? from : TIME_MIN);
+      const reached = await this.#copyPiece(
+        what,
+        seriesIds,
+        ids[0] === next ? from : POINT_TIME_NS_MIN,
+      );
       ids = ids.subarray(reached.done);
       next = ids[0] ?? Infinity;
       from = reached.from;
@@ -154,7 +158,7 @@ export class PointMover {
     const service = await spread.whenReachable();
     const of = { policy, measurementId: measurement.id, fields: measurement.fields.length };
     const piece = await service.call(source, "export", { ...of, seriesIds, from });
-    const parts = splitBatch(piece.batch, (id) => spread.map.ownerOf(seriesHashSlot(id)));
+    const parts = splitBatchByShard(piece.batch, (id) => spread.map.ownerOf(seriesHashSlot(id)));
     await allSettledOrThrow(
       Array.from(parts, ([owner, batch]) => service.call(owner, "store", [batch])),
     );

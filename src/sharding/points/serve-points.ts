@@ -18,7 +18,7 @@ import { exportPoints } from "../../models/series/points/export-points.ts";
 import type { ExportedBatch, ExportRequest } from "../../models/series/points/export-points.ts";
 import { markForwardedChunk } from "../../models/series/points/outbox-entry.ts";
 import type { PointRemoval } from "../../models/series/points/removal-note.ts";
-import type { StorageView } from "../../models/series/points/view.ts";
+import type { SeriesStorageReadView } from "../../models/series/points/view.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -53,7 +53,7 @@ export interface PointServiceDependencies {
 }
 
 interface OpenView {
-  readonly view: StorageView;
+  readonly view: SeriesStorageReadView;
   readonly abort: AbortController;
 }
 

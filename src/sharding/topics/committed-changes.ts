@@ -12,7 +12,7 @@ import type { Key } from "../../base/key.ts";
 import { createRescheduleChange } from "../../engine/events/event-queries.ts";
 import { ackOrNackInTransaction } from "../../models/events/deliveries/settle-committed.ts";
 import {
-  committedStepPrefix,
+  committedTxStepRowPrefix,
   encodeJsonRowValue,
   decodeJsonRowValue,
 } from "../../models/events/topics/rows.ts";
@@ -146,5 +146,5 @@ export class CommittedChangeApplier {
 }
 
 function stepKey(id: string, index: number): Key {
-  return committedStepPrefix + encodeKeyText(id) + encodeKeyU32(index);
+  return committedTxStepRowPrefix + encodeKeyText(id) + encodeKeyU32(index);
 }

@@ -4,7 +4,7 @@ import { encodeKeyU16, encodeKeyU32 } from "../../base/key.ts";
 import {
   allBlocksPrefix,
   allHistoryNotesPrefix,
-  prefixEnd,
+  prefixUpperBound,
 } from "../../models/events/topics/rows.ts";
 import { movingTopicRows } from "./moving-topic.ts";
 
@@ -20,5 +20,7 @@ test("movingTopicRows() of some partitions leaves the others alone, on both shar
   assert.deepEqual(keys.map(rows(true).has), [true, false, false, true]);
   const positions = `E\x06${encodeKeyU32(7)}${encodeKeyU32(3)}`;
   const own = positions + encodeKeyU16(1);
-  assert.deepEqual(rows(false).partsOf([positions, prefixEnd(positions)]), [[own, prefixEnd(own)]]);
+  assert.deepEqual(rows(false).partsOf([positions, prefixUpperBound(positions)]), [
+    [own, prefixUpperBound(own)],
+  ]);
 });

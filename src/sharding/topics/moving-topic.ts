@@ -2,11 +2,11 @@
 import { encodeKeyU16, encodeKeyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import {
-  dedupCoveragePrefix,
+  dedupIndexedOffsetPrefix,
   allHistoryNotesPrefix,
-  perPartitionPrefixes,
+  partitionOffsetByRowPrefix,
   perTopicPrefixes,
-  prefixEnd,
+  prefixUpperBound,
 } from "../../models/events/topics/rows.ts";
 import type { KeyRange, MovingRowSelection } from "../moves/row-sender.ts";
 
@@ -29,12 +29,14 @@ interface MovingPart {
 
 export function movingTopicRows({ topicId, part }: MovingTopic): MovingRowSelection {
   const ofPart = [
-    ...perPartitionPrefixes.keys(),
+    ...partitionOffsetByRowPrefix.keys(),
     ...(part?.isLast === true ? [allHistoryNotesPrefix] : []),
   ];
   // Leave out the rows that describe the deduplication index, because each shard has its own index
   // of event ids.
-  const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupCoveragePrefix);
+  const kinds = (part ? ofPart : perTopicPrefixes).filter(
+    (kind) => kind !== dedupIndexedOffsetPrefix,
+  );
   const prefixes = new Set(kinds.map((kind) => kind + encodeKeyU32(topicId)));
   const partitions = part && new Set(part.partitions);
   /**
@@ -64,10 +66,10 @@ export function movingTopicRows({ topicId, part }: MovingTopic): MovingRowSelect
 }
 
 function rangeOf(prefix: Key): KeyRange {
-  return [prefix, prefixEnd(prefix)];
+  return [prefix, prefixUpperBound(prefix)];
 }
 
 /** The position of the partition's number in the key. */
 function numberAt(key: Key): number {
-  return perPartitionPrefixes.get(key.slice(0, 2)) ?? Infinity;
+  return partitionOffsetByRowPrefix.get(key.slice(0, 2)) ?? Infinity;
 }

@@ -10,7 +10,11 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID } from "../../models/events/messages/topic-ref.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
-import { outboxPrefix, prefixEnd, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
+import {
+  outboxPrefix,
+  prefixUpperBound,
+  decodeJsonRowValue,
+} from "../../models/events/topics/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { DiscoveredLocks } from "../keys/discovered-locks.ts";
 import { LockPlan } from "../keys/several-keys.ts";
@@ -142,7 +146,9 @@ export class OutboxSender {
     const { shard, host, changesOf } = this.#parts;
     const tx = must(coordinator.branch.session.transaction);
     const changes = changesOf(coordinator, found);
-    const rows = shard.tip.range(outboxPrefix, prefixEnd(outboxPrefix), { limit: this.#limit });
+    const rows = shard.tip.range(outboxPrefix, prefixUpperBound(outboxPrefix), {
+      limit: this.#limit,
+    });
     let bytes = 0;
     for (const [key, value] of rows) {
       const message = decodeJsonRowValue<OutboxMessage>(value);

@@ -18,14 +18,14 @@ import { EventBlock } from "../../models/events/topics/block.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import { deletePartitionsExcept } from "../../models/events/topics/divided-rows.ts";
 import {
-  blockKeyOffset,
+  firstOffsetFromBlockKey,
   allBlocksPrefix,
-  deliverySecretKey,
-  groupKey,
-  groupKeyName,
+  deliveryIdSecretKey,
+  groupRowKey,
+  nameFromGroupRowKey,
   groupsPrefix,
   encodeJsonRowValue,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
   schedulesPrefix,
   webhookPrefix,
@@ -269,7 +269,7 @@ export class TopicCopier {
     shard.run((tx) => {
       tx.useReserve();
       model.catalog.remove(tx, ref);
-      tx.put(deliverySecretKey, key);
+      tx.put(deliveryIdSecretKey, key);
     });
     model.dispatcher.open.key = Buffer.from(key);
     model.lifecycle.openTopic(ref, row, true);
@@ -284,7 +284,7 @@ export class TopicCopier {
       if (links.own === META_SHARD) return;
       catalog.remove(tx, ref);
       catalog.replace(tx, ref, { ...row, away: links.own, homes: undefined, held: undefined });
-      tx.put(deliverySecretKey, key);
+      tx.put(deliveryIdSecretKey, key);
     });
     dispatcher.open.key = Buffer.from(key);
   }
@@ -302,7 +302,7 @@ export class TopicCopier {
     return this.#execute((tx) => {
       const own = groupsIn(tx, this.#topic(topicId).id);
       for (const [name, row] of groups) {
-        if (!own.has(name)) tx.put(groupKey(topicId, name), encodeJsonRowValue(row));
+        if (!own.has(name)) tx.put(groupRowKey(topicId, name), encodeJsonRowValue(row));
       }
     });
   }
@@ -322,7 +322,7 @@ export class TopicCopier {
     for (const [key, value] of rows) {
       if (value === undefined || !key.startsWith(blocks)) continue;
       const partition = copy.partition(readKeyU16(key, blocks.length));
-      const block = new EventBlock(value, blockKeyOffset(key));
+      const block = new EventBlock(value, firstOffsetFromBlockKey(key));
       model.dedup.indexMovedBlock(shard.tip, copy, { partition, block });
     }
   }
@@ -359,7 +359,7 @@ export function whyIndivisible(
   topic: Topic,
 ): string | undefined {
   const has = (prefix: Key): boolean => {
-    return [...shard.tip.range(prefix, prefixEnd(prefix), { limit: 1 })].length > 0;
+    return [...shard.tip.range(prefix, prefixUpperBound(prefix), { limit: 1 })].length > 0;
   };
   if (has(schedulesPrefix(topic.id))) return "it has schedules";
   if (has(webhookPrefix + encodeKeyU32(topic.id))) return "it has a webhook";
@@ -370,9 +370,9 @@ export function whyIndivisible(
 }
 
 function groupsIn(view: ReadView, topicId: number): NamedGroups {
-  const rows = view.range(groupsPrefix(topicId), prefixEnd(groupsPrefix(topicId)));
+  const rows = view.range(groupsPrefix(topicId), prefixUpperBound(groupsPrefix(topicId)));
   return new Map(
-    Array.from(rows, ([key, row]) => [groupKeyName(key), decodeJsonRowValue<GroupRow>(row)]),
+    Array.from(rows, ([key, row]) => [nameFromGroupRowKey(key), decodeJsonRowValue<GroupRow>(row)]),
   );
 }
 

@@ -5,7 +5,7 @@
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { webhookKey } from "../../models/events/topics/rows.ts";
+import { webhookRowKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
@@ -241,7 +241,7 @@ export class TopicPlacer {
   }
 
   #hasWebhook({ id }: Topic, group: string): boolean {
-    return this.#parts.shard.tip.get(webhookKey(id, group)) !== undefined;
+    return this.#parts.shard.tip.get(webhookRowKey(id, group)) !== undefined;
   }
 
   #poll(): void {

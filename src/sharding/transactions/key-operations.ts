@@ -6,7 +6,7 @@
 import type { Key } from "../../base/key.ts";
 import { createMethodInvoker } from "../../engine/operations/operation.ts";
 import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
-import { findNearestKey, scanKeySlice } from "../../models/keys/key-levels.ts";
+import { findKeyNearestToPrefix, scanKeyBatchByPrefix } from "../../models/keys/key-levels.ts";
 import type { ListedKey } from "../../models/keys/key-levels.ts";
 import { getStrings, setString } from "../../models/keys/strings.ts";
 import { createTransactionKeysApi } from "../../engine/keys/keys-scope.ts";
@@ -75,7 +75,7 @@ export const keyOperations = {
     const take = (key: ListedKey) => (keys.length < limit && keys.push(key) > 0 ? "taken" : "stop");
     return {
       keys,
-      next: scanKeySlice(session.view(), { space, now, prefix }, { from, take }).next,
+      next: scanKeyBatchByPrefix(session.view(), { space, now, prefix }, { from, take }).next,
     };
   },
   /** Returns the keys just before or after the range with this prefix, nearest first. */
@@ -83,7 +83,7 @@ export const keyOperations = {
     const keys: Key[] = [];
     const { space, now } = session.keys();
     const isWanted = (key: Key): boolean => keys.push(key) === 0;
-    findNearestKey(session.view(), { space, now, prefix }, { reverse, isWanted });
+    findKeyNearestToPrefix(session.view(), { space, now, prefix }, { reverse, isWanted });
     return keys;
   },
 } as const;

@@ -4,11 +4,16 @@
  */
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { headerExpiry, keyNameFromHeader } from "../../models/keys/header.ts";
+import { expiryFromHeader, keyNameFromHeader } from "../../models/keys/header.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { addToKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
-import { expiryPrefix, headerRowPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
+import {
+  expiryPrefix,
+  headerRowPrefix,
+  Keyspace,
+  decodeExpiryRowKey,
+} from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 
@@ -118,14 +123,14 @@ export function writeRows(tx: Transaction, writes: readonly RowWrite[], watcher:
     if (value === undefined) tx.delete(row);
     else tx.put(row, value);
     if (value !== undefined && row.startsWith(expiryPrefix)) {
-      tx.onApplied(() => watcher.expiresAt(readExpiryKey(row).at));
+      tx.onApplied(() => watcher.expiresAt(decodeExpiryRowKey(row).at));
     }
   }
 }
 
 function countChange(tx: Transaction, name: Key, after: Uint8Array | undefined): void {
   const before = tx.get(name);
-  const expires = (header?: Uint8Array) => header !== undefined && headerExpiry(header) !== 0;
+  const expires = (header?: Uint8Array) => header !== undefined && expiryFromHeader(header) !== 0;
   const keys = Number(after !== undefined) - Number(before !== undefined);
   const timed = Number(expires(after)) - Number(expires(before));
   if (keys === 0 && timed === 0) return;

@@ -17,7 +17,12 @@ import { bucketIdOfTotalsKey, bucketTotalsKey } from "../../models/documents/row
 import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { addToKeyCounts, decodeKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
-import { keyCountPrefix, expiryPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
+import {
+  keyCountPrefix,
+  expiryPrefix,
+  Keyspace,
+  decodeExpiryRowKey,
+} from "../../models/keys/rows.ts";
 import { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -159,7 +164,7 @@ export function applyPreparedWrites(
       if (counts !== undefined && key.startsWith(keyCountPrefix)) return;
       tx.put(key, value);
       if (!key.startsWith(expiryPrefix)) return;
-      tx.onApplied(() => watcher.expiresAt(readExpiryKey(key).at));
+      tx.onApplied(() => watcher.expiresAt(decodeExpiryRowKey(key).at));
     },
     delete: (key) => tx.delete(key),
     deleteRange: (start, end) => tx.deleteRange(start, end),

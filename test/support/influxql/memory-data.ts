@@ -1,13 +1,16 @@
 /** An in-memory data source for query tests, which is filled with line protocol. */
 import type { Column } from "../../../src/models/series/columns/column.ts";
 import type { FieldType } from "../../../src/models/series/columns/field-type.ts";
-import { fieldType } from "../../../src/models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../../src/models/series/columns/field-type.ts";
 import type {
   PointBatch,
   ScanRange,
   SeriesLocation,
 } from "../../../src/models/series/columns/series-scan.ts";
-import { windowOffsetOf, windowStartOf } from "../../../src/models/series/catalog/series-time.ts";
+import {
+  windowOffsetFromNs,
+  windowStartHourFromNs,
+} from "../../../src/models/series/catalog/series-time.ts";
 import { wrapToInt64 } from "../../../src/influxql/functions/int64.ts";
 import type { FieldValue } from "../../../src/influxql/functions/point-function.ts";
 import type {
@@ -157,24 +160,24 @@ export class MemorySelectData implements SelectDataSource {
       ({ measurementId }) => measurementId === place.measurementId,
     )?.fields;
     for (let from = 0; from < times.length;) {
-      const startHour = windowStartOf(times[from] ?? 0n, WINDOW_HOURS);
+      const startHour = windowStartHourFromNs(times[from] ?? 0n, WINDOW_HOURS);
       let to = from + 1;
       while (
         to < times.length &&
         to - from < BATCH_POINTS &&
-        windowStartOf(times[to] ?? 0n, WINDOW_HOURS) === startHour
+        windowStartHourFromNs(times[to] ?? 0n, WINDOW_HOURS) === startHour
       ) {
         to += 1;
       }
       const points = times.slice(from, to).map((time) => ({
-        offset: windowOffsetOf(startHour, time),
+        offset: windowOffsetFromNs(startHour, time),
         values: series?.points.get(time) ?? new Map<number, FieldValue>(),
       }));
       batches.push(
         new MemoryBatch(
           startHour,
           points,
-          fieldIds.map((id) => ({ id, type: types?.[id]?.type ?? fieldType.float })),
+          fieldIds.map((id) => ({ id, type: types?.[id]?.type ?? fieldTypeCodes.float })),
         ),
       );
       from = to;
@@ -189,12 +192,12 @@ function pair(text: string): readonly [string, string] {
 }
 
 function readValue(text: string): { value: FieldValue; type: FieldType } {
-  if (text.startsWith('"')) return { value: text.slice(1, -1), type: fieldType.string };
+  if (text.startsWith('"')) return { value: text.slice(1, -1), type: fieldTypeCodes.string };
   if (/^-?\d+[iu]$/.test(text)) {
-    return { value: wrapToInt64(BigInt(text.slice(0, -1))), type: fieldType.integer };
+    return { value: wrapToInt64(BigInt(text.slice(0, -1))), type: fieldTypeCodes.integer };
   }
-  if (/^[tf]/i.test(text)) return { value: /^t/i.test(text), type: fieldType.boolean };
-  return { value: Number(text), type: fieldType.float };
+  if (/^[tf]/i.test(text)) return { value: /^t/i.test(text), type: fieldTypeCodes.boolean };
+  return { value: Number(text), type: fieldTypeCodes.float };
 }
 
 class MemoryBatch implements PointBatch {
@@ -228,20 +231,20 @@ class MemoryBatch implements PointBatch {
     if (type === undefined || values.every((value) => value === undefined)) return undefined;
     const present = Uint8Array.from(values, (value) => (value === undefined ? 0 : 1));
     switch (type) {
-      case fieldType.float:
+      case fieldTypeCodes.float:
         return { type, values: Float64Array.from(values, (value) => Number(value ?? 0)), present };
-      case fieldType.integer: {
+      case fieldTypeCodes.integer: {
         const isWide = values.some((value) => typeof value === "bigint");
         const numbers = isWide
           ? BigInt64Array.from(values, (value) => BigInt(value ?? 0))
           : Float64Array.from(values, (value) => Number(value ?? 0));
         return { type, values: numbers, present };
       }
-      case fieldType.unsigned:
+      case fieldTypeCodes.unsigned:
         return { type, values: BigUint64Array.from(values, (each) => BigInt(each ?? 0)), present };
-      case fieldType.string:
+      case fieldTypeCodes.string:
         return { type, values: values.map((value) => String(value ?? "")), present };
-      case fieldType.boolean:
+      case fieldTypeCodes.boolean:
         return { type, values: Uint8Array.from(values, (value) => Number(value ?? 0)), present };
     }
   }

@@ -6,7 +6,7 @@
 import { isError } from "../../../base/any-realm.ts";
 import { sha256 } from "../../../base/sha256.ts";
 import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
-import type { DefinitionStore } from "../../../models/series/catalog/definitions.ts";
+import type { CatalogObjectStore } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -54,7 +54,7 @@ export class SeriesApiKeyStore {
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #catalog: SeriesModels["catalog"];
-  readonly #keys: DefinitionStore<StoredApiKey>;
+  readonly #keys: CatalogObjectStore<StoredApiKey>;
   /**
    * A cache of the keys by hash. It is valid while `#version` equals the version of the
    * definitions.

@@ -1,6 +1,6 @@
 /** Splits writes and deletes of points among the shards that store their series. */
 import type { SlotMap } from "../../../cluster/slot-map.ts";
-import { splitBatch } from "../../../models/series/lines/split-batch.ts";
+import { splitBatchByShard } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { PointDeleteRequest } from "./point-store.ts";
@@ -35,9 +35,11 @@ function splitEntryByShard(entry: OutboxEntry, map: SlotMap): (readonly [number,
     const { batch } = entry;
     const parts = map.isMoving
       ? map.shards.flatMap((shard) => {
-          return [...splitBatch(batch, (id) => (storesSeries(map, shard, id) ? shard : undefined))];
+          return [
+            ...splitBatchByShard(batch, (id) => (storesSeries(map, shard, id) ? shard : undefined)),
+          ];
         })
-      : [...splitBatch(batch, (id) => map.ownerOf(seriesHashSlot(id)))];
+      : [...splitBatchByShard(batch, (id) => map.ownerOf(seriesHashSlot(id)))];
     return parts.map(([shard, part]) => [shard, { kind: "points", batch: part }]);
   }
   return map.shards.flatMap((shard): (readonly [number, OutboxEntry])[] => {

@@ -13,8 +13,8 @@ import {
   compilePointFilter,
   evaluateTagComparisons,
 } from "../../../influxql/select/plan/predicate.ts";
-import type { WindowId } from "../../../models/series/catalog/rows.ts";
-import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
+import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -69,11 +69,11 @@ export class LocalPointStore implements PointStore {
     await this.#storage.deletePoints({ ...what, where: where && deleteCondition(where) });
   }
 
-  async windows(policyId?: number): Promise<readonly WindowId[]> {
+  async windows(policyId?: number): Promise<readonly TimeWindowId[]> {
     return this.#storage.windows(policyId);
   }
 
-  async seriesIn(at: WindowId): Promise<Uint32Array> {
+  async seriesIn(at: TimeWindowId): Promise<Uint32Array> {
     const ids: number[] = [];
     for (let from = 0; ;) {
       const part = this.#storage.seriesIn(at, { from, limit: SERIES_PER_TICK });
@@ -93,7 +93,7 @@ export class LocalPointStore implements PointStore {
     const removed = new Map<bigint, number[]>();
     const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
       return Uint8Array.from(batch.offsets(), (offset) => {
-        const time = timeAtOffset(batch.startHour, offset);
+        const time = windowOffsetToEpochNs(batch.startHour, offset);
         if (times.get(seriesId)?.has(time) !== true) return 0;
         const ids = removed.get(time);
         if (ids !== undefined) ids.push(seriesId);

@@ -3,7 +3,7 @@ import { HASH_SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/links.ts";
 import type { SlotMap, StoredSlotMap } from "../../../cluster/slot-map.ts";
-import type { WindowId } from "../../../models/series/catalog/rows.ts";
+import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ExportedBatch, ExportRequest } from "../../../models/series/points/export-points.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
@@ -27,8 +27,8 @@ export interface PointShardRpcMethods {
    */
   delete(what: PointDeleteRequest): void;
   seal(): void;
-  windows(policyId: number | undefined): readonly WindowId[];
-  seriesIn(at: WindowId): Uint32Array;
+  windows(policyId: number | undefined): readonly TimeWindowId[];
+  seriesIn(at: TimeWindowId): Uint32Array;
   empty(what: FindEmptySeriesRequest): Uint32Array;
   export(request: ExportRequest): ExportedBatch;
   /** Deletes the points of all series that the shard does not own in this map. */

@@ -5,7 +5,7 @@
 import type { Expression } from "../../../influxql/ast.ts";
 import type { FieldInfo, Tags } from "../../../influxql/select-data.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
-import type { WindowId } from "../../../models/series/catalog/rows.ts";
+import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -37,7 +37,7 @@ export interface FieldCondition {
 export interface FindEmptySeriesRequest {
   readonly seriesIds: Uint32Array;
   readonly policyIds: readonly number[];
-  readonly but?: WindowId | undefined;
+  readonly but?: TimeWindowId | undefined;
 }
 
 export interface PointStore {
@@ -49,9 +49,9 @@ export interface PointStore {
   drop(tx: Transaction, what: PointDropScope): void;
   seal(): Promise<void>;
   delete(what: PointDeleteRequest): Promise<void>;
-  windows(policyId?: number): Promise<readonly WindowId[]>;
+  windows(policyId?: number): Promise<readonly TimeWindowId[]>;
   /** Returns the ids of the series that have blocks in the window, in ascending order. */
-  seriesIn(at: WindowId): Promise<Uint32Array>;
+  seriesIn(at: TimeWindowId): Promise<Uint32Array>;
   /**
    * Deletes individual points, and records in the log which of them existed. See removal-note.ts.
    */
@@ -66,7 +66,7 @@ export interface PointStore {
   ): Promise<T>;
   withWindows(
     policyId: number,
-    operation: (tx: Transaction, windows: readonly WindowId[]) => void,
+    operation: (tx: Transaction, windows: readonly TimeWindowId[]) => void,
   ): Promise<void>;
   /** Opens snapshots that include all writes acknowledged so far. */
   views(pace: PacingContext): Promise<ShardPointSnapshots>;

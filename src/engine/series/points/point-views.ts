@@ -13,14 +13,17 @@ import {
   scanSeries,
 } from "../../../influxql/select/run/read-for-query.ts";
 import type { ShardReadContext } from "../../../influxql/select/run/read-for-query.ts";
-import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
 import type { ScanRange } from "../../../models/series/columns/series-scan.ts";
-import type { ReadCostRequest, StorageView } from "../../../models/series/points/view.ts";
+import type {
+  ReadCostEstimateRequest,
+  SeriesStorageReadView,
+} from "../../../models/series/points/view.ts";
 import { exportPoints } from "../../../models/series/points/export-points.ts";
 import type { ExportRequest } from "../../../models/series/points/export-points.ts";
 
 export interface PointReadContext extends ShardReadContext {
-  readonly view: StorageView;
+  readonly view: SeriesStorageReadView;
 }
 
 interface SomeSeries {
@@ -71,7 +74,7 @@ export const pointReadHandlers = {
    * Estimates the cost of reading the series, for EXPLAIN. `files` is the maximum over all series.
    */
   async cost(
-    request: SomeSeries & ReadCostRequest & { readonly policyId: number },
+    request: SomeSeries & ReadCostEstimateRequest & { readonly policyId: number },
     { view, pacer }: PointReadContext,
   ) {
     const { policyId, measurementId } = request;
@@ -95,7 +98,7 @@ export const pointReadHandlers = {
       const stored = new Set<bigint>();
       for (const batch of view.scan({ ...place, seriesId }, [], enclosingScanRange(wanted))) {
         for (const offset of batch.offsets()) {
-          const time = timeAtOffset(batch.startHour, offset);
+          const time = windowOffsetToEpochNs(batch.startHour, offset);
           if (wanted.has(time)) stored.add(time);
         }
       }

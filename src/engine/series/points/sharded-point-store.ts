@@ -12,9 +12,9 @@ import type { ShardRpcClient } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
-import { jsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
-import type { WindowId } from "../../../models/series/catalog/rows.ts";
-import { windowStartOfSeconds } from "../../../models/series/catalog/series-time.ts";
+import { encodeJsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
+import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
+import { windowStartHourFromSeconds } from "../../../models/series/catalog/series-time.ts";
 import { unionIds } from "../../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
@@ -40,7 +40,7 @@ const REFUSAL_POLL_MS = 1_000;
 /** The series and windows that were written while a request to the shards was in flight. */
 interface ConcurrentWrites {
   readonly series: Set<number>;
-  readonly windows: Map<string, WindowId>;
+  readonly windows: Map<string, TimeWindowId>;
 }
 
 export class ShardedPointStore implements PointStore {
@@ -114,7 +114,7 @@ export class ShardedPointStore implements PointStore {
 
   setMap(tx: Transaction, map: SlotMap): void {
     tx.useReserve();
-    tx.put(pointsSlotMapKey, jsonBytes(map));
+    tx.put(pointsSlotMapKey, encodeJsonBytes(map));
     tx.onApplied(() => (this.#map = map));
   }
 
@@ -196,7 +196,7 @@ export class ShardedPointStore implements PointStore {
     });
   }
 
-  async windows(policyId?: number): Promise<readonly WindowId[]> {
+  async windows(policyId?: number): Promise<readonly TimeWindowId[]> {
     const all = await this.#callAllShards((service, shard) =>
       service.call(shard, "windows", policyId),
     );
@@ -206,7 +206,7 @@ export class ShardedPointStore implements PointStore {
     );
   }
 
-  async seriesIn(at: WindowId): Promise<Uint32Array> {
+  async seriesIn(at: TimeWindowId): Promise<Uint32Array> {
     return unionIds(
       await this.#callAllShards((service, shard) => service.call(shard, "seriesIn", at)),
     );
@@ -281,7 +281,7 @@ export class ShardedPointStore implements PointStore {
 
   /** Runs `work`. Meanwhile all points go through the outbox and are recorded in `written`. */
   async #trackConcurrentWrites<T>(work: (written: ConcurrentWrites) => Promise<T>): Promise<T> {
-    const written = { series: new Set<number>(), windows: new Map<string, WindowId>() };
+    const written = { series: new Set<number>(), windows: new Map<string, TimeWindowId>() };
     this.#watchers.add(written);
     try {
       await this.directWritesDone();
@@ -329,12 +329,12 @@ function recordConcurrentWrite({ series, windows }: ConcurrentWrites, batch: Wri
     series.add(batch.seriesIds[row] as number);
     const window = {
       policyId,
-      startHour: windowStartOfSeconds(batch.seconds[row] as number, windowHours),
+      startHour: windowStartHourFromSeconds(batch.seconds[row] as number, windowHours),
     };
     windows.set(nameOf(window), window);
   }
 }
 
-function nameOf({ policyId, startHour }: WindowId): string {
+function nameOf({ policyId, startHour }: TimeWindowId): string {
   return `${policyId} ${startHour}`;
 }

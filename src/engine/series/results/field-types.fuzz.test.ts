@@ -8,8 +8,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
-import { convertValue } from "../../../models/series/columns/convert-column.ts";
-import { fieldType, fieldTypeNames } from "../../../models/series/columns/field-type.ts";
+import { convertFieldValue } from "../../../models/series/columns/convert-column.ts";
+import { fieldTypeCodes, fieldTypeNames } from "../../../models/series/columns/field-type.ts";
 import type { FieldTypeName } from "../../../models/series/columns/field-type.ts";
 
 /** This is a Monday, the day on which InfluxDB's weekly shard groups begin. */
@@ -83,7 +83,7 @@ class Model {
     const [strongest] = this.typesOf(field, fromWeek);
     if (stored === undefined || strongest === undefined) return null;
     if (this.#set.has(field)) {
-      const converted = convertValue(stored.value, fieldType[strongest]);
+      const converted = convertFieldValue(stored.value, fieldTypeCodes[strongest]);
       return typeof converted === "bigint" ? null : (converted ?? null);
     }
     const isFit = strongest === stored.type || (strongest === "float" && stored.type === "integer");

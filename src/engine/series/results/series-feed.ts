@@ -19,14 +19,14 @@ import type { LogRecord } from "../../../log/log.ts";
 import { decodeChunk } from "../../../models/series/points/chunk.ts";
 import {
   forwardedChunkMarkerKey,
-  chunkPrefix,
+  pointChunkRowPrefix,
   outboxPrefix,
-  removalNoteKey,
+  pointRemovalLogKey,
 } from "../../../models/series/catalog/rows.ts";
-import { readRemoval } from "../../../models/series/points/removal-note.ts";
+import { decodePointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
-import { readSealWatermark } from "../../../models/series/points/sealer.ts";
-import { readNextStoredWrite } from "../../../models/series/points/stored-writes.ts";
+import { readSealedHeadWatermark } from "../../../models/series/points/sealer.ts";
+import { readNextLoggedPointWrite } from "../../../models/series/points/stored-writes.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { decodeOutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -134,9 +134,9 @@ export class SeriesWriteFeed {
   storedAfter(last: LogIndex): SeriesFeedItem | undefined {
     const { durable, durableIndex } = this.#shard;
     if (this.#isSharded()) return { kind: "gap", index: durableIndex };
-    const sealed = readSealWatermark(durable).record;
+    const sealed = readSealedHeadWatermark(durable).record;
     if (sealed > last) return { kind: "gap", index: logIndex(sealed) };
-    const write = readNextStoredWrite(durable, last);
+    const write = readNextLoggedPointWrite(durable, last);
     return write === undefined ? undefined : feedItemOf(logIndex(write.record), write.batches);
   }
 
@@ -371,14 +371,14 @@ function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
   let isBrought = false;
   decodeMutations(record.body, {
     put: (key, value) => {
-      if (key.startsWith(chunkPrefix)) {
+      if (key.startsWith(pointChunkRowPrefix)) {
         if (!isBrought) batches.push(decodeChunk(value));
         isBrought = false;
       } else if (key.startsWith(outboxPrefix)) {
         const entry = decodeOutboxEntry(value);
         if (entry.kind === "points") batches.push(entry.batch);
         if (entry.kind === "removals") for (const each of entry.removals) removals.push(each);
-      } else if (key === removalNoteKey) removals.push(readRemoval(value));
+      } else if (key === pointRemovalLogKey) removals.push(decodePointRemoval(value));
       else if (key === forwardedChunkMarkerKey) isBrought = true;
     },
     delete: () => {},

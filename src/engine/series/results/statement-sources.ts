@@ -8,9 +8,9 @@ import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { Measurement, SelectStatement, Source } from "../../../influxql/ast.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
-import { dataCompleteFrom } from "../../../models/series/catalog/retention-policy.ts";
-import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
+import { earliestFullyRetainedTime } from "../../../models/series/catalog/retention-policy.ts";
+import { POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
 
 /** Returns true if a statement reads this measurement in this retention policy. */
 export type ReadsMeasurementPredicate = (policyId: number, measurementId: number) => boolean;
@@ -84,12 +84,12 @@ export function sourcesRetentionCutoff(
   defaults: DefaultDatabaseAndPolicy,
   { catalog, now }: { readonly catalog: Catalog; readonly now: bigint },
 ): bigint {
-  let kept = TIME_MIN;
+  let kept = POINT_TIME_NS_MIN;
   for (const { database, policy } of measurementsInSources(sources)) {
     const found = catalog.database(database === "" ? defaults.database : database);
     const name = database === "" && policy === "" ? defaults.policy : policy;
     const rules = found && catalog.policy(found, name);
-    const first = rules === undefined ? TIME_MIN : dataCompleteFrom(rules, now);
+    const first = rules === undefined ? POINT_TIME_NS_MIN : earliestFullyRetainedTime(rules, now);
     if (first > kept) kept = first;
   }
   return kept;
@@ -119,7 +119,7 @@ function resolveSource(
   const inherits = source.policy === "" && source.database === "";
   const policyName = inherits ? defaults.policy : source.policy;
   const database = catalog.database(databaseName);
-  if (database === undefined) throw databaseNotFound(databaseName);
+  if (database === undefined) throw databaseNotFoundError(databaseName);
   const policy = catalog.requirePolicy(database, policyName);
   const { name, regex } = source;
   if (regex === undefined) return { policyId: policy.id, isNamed: (other) => other === name };

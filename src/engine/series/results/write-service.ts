@@ -11,13 +11,13 @@ import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
 import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
 import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
-import { BatchBuilder } from "../../../models/series/lines/batch-builder.ts";
-import type { LineSource } from "../../../models/series/lines/line-source.ts";
-import { LineWriter } from "../../../models/series/lines/line-writer.ts";
-import { normalizeLines } from "../../../models/series/lines/normalize-lines.ts";
-import { precisionOf, pointTimeFromMs } from "../../../models/series/catalog/precision.ts";
+import { WriteBatchBuilder } from "../../../models/series/lines/batch-builder.ts";
+import type { LineIngestInput } from "../../../models/series/lines/line-source.ts";
+import { LineProtocolIngester } from "../../../models/series/lines/line-writer.ts";
+import { normalizeEncodingAndNewlines } from "../../../models/series/lines/normalize-lines.ts";
+import { parsePrecisionName, pointTimeFromMs } from "../../../models/series/catalog/precision.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
-import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
+import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import { ensureShardGroup } from "../../../models/series/catalog/shard-groups.ts";
 import type { CardinalityLimits, SeriesQuota } from "../../../models/series/index/series-limits.ts";
 import { noCardinalityLimits } from "../../../models/series/index/series-limits.ts";
@@ -69,7 +69,7 @@ export interface LineWriteRequest {
  * points/direct-writes.ts.
  */
 export type LineWriteOffloader = (
-  source: LineSource,
+  source: LineIngestInput,
   writeHere: () => Promise<void>,
 ) => Promise<void>;
 
@@ -81,11 +81,11 @@ export type LineWriteWatcher = (
 export class SeriesWriteService {
   /** Offloads bodies to other processes. It is set only if there are several shards. */
   offload: LineWriteOffloader | undefined;
-  readonly writer: LineWriter;
+  readonly writer: LineProtocolIngester;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #models: SeriesModels;
-  readonly #batch = new BatchBuilder();
+  readonly #batch = new WriteBatchBuilder();
   #watcher: LineWriteWatcher | undefined;
 
   constructor(options: {
@@ -98,7 +98,10 @@ export class SeriesWriteService {
     this.#shard = options.shard;
     this.#clock = options.clock;
     this.#models = options.models;
-    this.writer = new LineWriter({ ...options.models, max: options.max ?? noCardinalityLimits });
+    this.writer = new LineProtocolIngester({
+      ...options.models,
+      max: options.max ?? noCardinalityLimits,
+    });
   }
 
   limitSeries(quota: SeriesQuota): void {
@@ -129,7 +132,7 @@ export class SeriesWriteService {
    */
   writeRemoteBody(
     request: LineWriteRequest,
-    write: (source: LineSource) => Promise<boolean>,
+    write: (source: LineIngestInput) => Promise<boolean>,
   ): Promise<WriteReport | undefined> {
     return this.#shard.longWrites.run(async () => {
       const source = this.#source(request);
@@ -160,7 +163,7 @@ export class SeriesWriteService {
    * validated in operations that are rolled back; each of them replays the earlier lines that
    * determined the types of new fields.
    */
-  async #writeAll(source: LineSource): Promise<WriteReport> {
+  async #writeAll(source: LineIngestInput): Promise<WriteReport> {
     const { bytes, report } = source;
     const defining: Buffer[] = (report.definingLines = []);
     for (let at = 0; at < bytes.length && report.message === undefined;) {
@@ -185,7 +188,7 @@ export class SeriesWriteService {
    * Validates one slice and returns the start of the next. If the slice is the whole body and is
    * valid, stores it and returns "stored".
    */
-  #validateSlice(source: LineSource, from: number): number | "stored" {
+  #validateSlice(source: LineIngestInput, from: number): number | "stored" {
     const { catalog, storage, points } = this.#models;
     const batch = this.#batch;
     const isOver = (): boolean => false;
@@ -209,7 +212,7 @@ export class SeriesWriteService {
     }
   }
 
-  async #writeLocally(source: LineSource, isStrict: boolean): Promise<void> {
+  async #writeLocally(source: LineIngestInput, isStrict: boolean): Promise<void> {
     const { length } = source.bytes;
     const durable: Promise<void>[] = [];
     for (let at = 0; at < length;) {
@@ -242,7 +245,7 @@ export class SeriesWriteService {
     const source = this.#source(request);
     for (let at = 0; at < source.bytes.length;) {
       // Each slice needs its own batch, because none is committed until the operation ends.
-      const body = { source, batch: new BatchBuilder(), isOver: () => false, isStrict: false };
+      const body = { source, batch: new WriteBatchBuilder(), isOver: () => false, isStrict: false };
       at = this.#writeSlice(tx, body, at);
     }
     return source.report;
@@ -278,7 +281,7 @@ export class SeriesWriteService {
   }
 
   /** Recreates the shard groups that were rolled back because of a field type conflict. */
-  #recreateShardGroups({ policy, report: { torn } }: LineSource): void {
+  #recreateShardGroups({ policy, report: { torn } }: LineIngestInput): void {
     if (torn === undefined) return;
     const { catalog, storage } = this.#models;
     this.#shard.run((tx) => {
@@ -292,15 +295,15 @@ export class SeriesWriteService {
     policy: policyName,
     precision: unit,
     lines,
-  }: LineWriteRequest): LineSource {
+  }: LineWriteRequest): LineIngestInput {
     const { catalog } = this.#models;
     const database = catalog.requireDatabase(name);
     const policy = catalog.requirePolicy(database, policyName);
-    const precision = precisionOf(unit ?? "");
+    const precision = parsePrecisionName(unit ?? "");
     // Use the wall clock. The shard's time may be ahead, which would expire points early or
     // timestamp them in the future.
     const now = this.#clock.now();
-    const bytes = normalizeLines(lines);
+    const bytes = normalizeEncodingAndNewlines(lines);
     return {
       bytes,
       isForeign: !isUtf8(bytes),
@@ -317,16 +320,16 @@ export class SeriesWriteService {
    * Throws if the database or policy no longer exists, because it can be dropped between two slices
    * of a write.
    */
-  #checkStillExists({ database, policy }: LineSource): void {
+  #checkStillExists({ database, policy }: LineIngestInput): void {
     const now = this.#models.catalog.database(database.name);
     const isThere = now?.id === database.id && now.policies.some(({ id }) => id === policy.id);
-    if (!isThere) throw databaseNotFound(database.name);
+    if (!isThere) throw databaseNotFoundError(database.name);
   }
 }
 
 interface OpenBody {
-  readonly source: LineSource;
-  readonly batch: BatchBuilder;
+  readonly source: LineIngestInput;
+  readonly batch: WriteBatchBuilder;
   /** Returns true when the slice has used up its time. */
   readonly isOver: () => boolean;
   readonly isStrict: boolean;

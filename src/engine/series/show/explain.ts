@@ -25,7 +25,11 @@ import { planSelect } from "../../../influxql/select/plan/plan.ts";
 import { prepareSelect } from "../../../influxql/select/run/prepare-select.ts";
 import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { childExpressions } from "../../../influxql/walk.ts";
-import { HOUR_NS_BIG, TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import {
+  HOUR_NS_BIGINT,
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
 import { callOwningShards } from "../points/point-views.ts";
 import type { ShardPointSnapshots } from "../points/point-views.ts";
 
@@ -156,12 +160,12 @@ async function addCost(
 ): Promise<void> {
   const { info, references, compiled } = part;
   const { policyId, measurementId } = info;
-  const { from = TIME_MIN, to = TIME_MAX } = compiled.range;
+  const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = compiled.range;
   const hours = BigInt(windowHours(policyId));
   const asking = views.shards.map((shard) => views.ask(shard, "windowStarts", policyId));
   const starts = [...new Set((await Promise.all(asking)).flat())].filter((startHour) => {
     const start = BigInt(startHour);
-    return start * HOUR_NS_BIG <= to && (start + hours) * HOUR_NS_BIG > from;
+    return start * HOUR_NS_BIGINT <= to && (start + hours) * HOUR_NS_BIGINT > from;
   });
   if (starts.length === 0) return;
   cost.shards += starts.length;

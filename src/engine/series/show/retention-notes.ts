@@ -4,7 +4,7 @@ import { formatDuration } from "../../../influxql/duration.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
 import { quoteName } from "../../../influxql/quote.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
-import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
+import { HOUR_NS_BIGINT } from "../../../models/series/catalog/series-time.ts";
 import type { StatementMessage } from "../results/query-result.ts";
 import { resolveStatementDatabase } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
@@ -26,7 +26,7 @@ export function shortenedRetentionWarnings(
     if (grace === undefined || grace.until <= state.now) continue;
     const ends = state.models.storage
       .windows(policy.id)
-      .map(({ startHour }) => BigInt(startHour + windowHours) * HOUR_NS_BIG)
+      .map(({ startHour }) => BigInt(startHour + windowHours) * HOUR_NS_BIGINT)
       .filter((end) => windowExpiryTime(policy, end) === grace.until);
     if (ends.length === 0) continue;
     const newest = ends.reduce((a, b) => (a > b ? a : b));

@@ -6,7 +6,7 @@
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
 import {
-  fullSecondsRange,
+  allTimeRangeInSeconds,
   fieldIdsInGroup,
   shardGroupsBetween,
   hasShardGroups,
@@ -59,7 +59,7 @@ function spansOf(view: ReadView, measurement: Measurement, policyId: number): Sp
     return measurement.newestFields.map((field) => ({ field, ...allTime }));
   const spans: Span[] = [];
   const last = new Map<number, Span>();
-  for (const group of shardGroupsBetween(view, policyId, fullSecondsRange)) {
+  for (const group of shardGroupsBetween(view, policyId, allTimeRangeInSeconds)) {
     for (const id of fieldIdsInGroup(view, group, measurement)) {
       const field = measurement.fields[id];
       const before = last.get(id);

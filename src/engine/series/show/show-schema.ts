@@ -12,7 +12,7 @@ import type { Field, Measurement } from "../../../models/series/catalog/measurem
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { intersectIds } from "../../../models/series/index/series-ids.ts";
-import { SeriesKeyWriter, fromBinaryString } from "../../../models/series/index/series-tags.ts";
+import { SeriesKeyFormatter, fromBinaryString } from "../../../models/series/index/series-tags.ts";
 import { matchMeasurement } from "../state/match-measurement.ts";
 import {
   withoutFieldEqualities,
@@ -145,7 +145,7 @@ export function* showSeries(
   const condition = withoutFieldEqualities(statement.condition);
   for (const measurement of selectedMeasurements(statement, state)) {
     const { index } = state.models;
-    const writer = new SeriesKeyWriter(measurement.name);
+    const writer = new SeriesKeyFormatter(measurement.name);
     let seen = 0;
     if (condition === undefined) {
       for (const tags of index.tagsOfAll(state.view, measurement.id)) {

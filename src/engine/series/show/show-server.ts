@@ -3,8 +3,8 @@ import type { StatementOf } from "../../../influxql/ast.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
-import type { WindowId } from "../../../models/series/catalog/rows.ts";
-import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
+import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
+import { HOUR_NS_BIGINT } from "../../../models/series/catalog/series-time.ts";
 import { formatGoDuration, formatShortGoDuration } from "../results/go-duration.ts";
 import type { QueryCaller } from "../results/query-caller.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
@@ -173,7 +173,7 @@ interface InfluxShard {
  */
 export function windowsAsInfluxShards(
   { catalog }: SeriesStatementContext["models"],
-  windows: readonly WindowId[],
+  windows: readonly TimeWindowId[],
 ): readonly InfluxShard[] {
   const starts = new Map<number, number[]>();
   for (const { policyId, startHour } of windows) {
@@ -184,8 +184,8 @@ export function windowsAsInfluxShards(
   for (const { name: database, policies } of catalog.databases) {
     for (const policy of policies) {
       for (const startHour of starts.get(policy.id) ?? []) {
-        const start = BigInt(startHour) * HOUR_NS_BIG;
-        const end = start + BigInt(policy.windowHours) * HOUR_NS_BIG;
+        const start = BigInt(startHour) * HOUR_NS_BIGINT;
+        const end = start + BigInt(policy.windowHours) * HOUR_NS_BIGINT;
         const id = shards.length + 1;
         const name = { database, policy: policy.name, policyId: policy.id, startHour };
         // For a shard that never expires, InfluxDB 1.x shows its end time as the expiry.
@@ -196,7 +196,10 @@ export function windowsAsInfluxShards(
   return shards;
 }
 
-export function showShards(state: SeriesStatementContext, windows: readonly WindowId[]): Tables {
+export function showShards(
+  state: SeriesStatementContext,
+  windows: readonly TimeWindowId[],
+): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
   const columns = ["id", "database", "retention_policy", "shard_group", ...times, "owners"];
   const shards = windowsAsInfluxShards(state.models, windows);
@@ -217,7 +220,7 @@ export function showShards(state: SeriesStatementContext, windows: readonly Wind
 
 export function showShardGroups(
   state: SeriesStatementContext,
-  windows: readonly WindowId[],
+  windows: readonly TimeWindowId[],
 ): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
   const rows = windowsAsInfluxShards(state.models, windows).map((shard): ResultCell[] => {

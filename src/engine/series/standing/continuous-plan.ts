@@ -19,7 +19,7 @@ import {
 } from "../../../influxql/select/compile/windows.ts";
 import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { DAY_NS, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import { DAY_NS, POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { readsOwnResults } from "./query-cycles.ts";
@@ -96,12 +96,17 @@ export function planContinuousQuery(
     const span = alignToQueryWindows(interval, wanted, parts.now());
     if (span === undefined) return undefined;
     const first = firstWhole(known);
-    const from = first === TIME_MIN ? first : windowContaining(interval, first - 1n).end;
+    const from = first === POINT_TIME_NS_MIN ? first : windowContaining(interval, first - 1n).end;
     const open = { from, to: maxBigInt(span.to, windowContaining(interval, known).start) };
     // A query that reads its own results computes only the scheduled span, so that it cannot
     // trigger itself.
     const request = comesBackToIt()
-      ? { span, open: { from: maxBigInt(from, span.from), to: span.to }, known: TIME_MIN, removals }
+      ? {
+          span,
+          open: { from: maxBigInt(from, span.from), to: span.to },
+          known: POINT_TIME_NS_MIN,
+          removals,
+        }
       : { span, open, known, removals };
     const message = await computeContinuousWindows(select, request, {
       place: defaults,
@@ -218,7 +223,7 @@ function firstCompleteWindowStart(
   interval: GroupByInterval,
   time: bigint,
 ): bigint {
-  if (time === TIME_MIN) return time;
+  if (time === POINT_TIME_NS_MIN) return time;
   const count = lookbackWindowCount(select);
   const whole = windowContaining(interval, time - 1n).end;
   const first = windowContaining(interval, whole + count * maxWindowLengthNs(interval)).start;

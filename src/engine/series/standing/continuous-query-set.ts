@@ -6,7 +6,7 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { getOrCreate } from "../../../base/maps.ts";
-import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/definitions.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
 import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
@@ -23,7 +23,7 @@ export interface ContinuousQueryId {
   readonly name: string;
 }
 
-type Row = NamedDefinition<StoredContinuousQuery>;
+type Row = NamedCatalogObject<StoredContinuousQuery>;
 
 /** The in-memory state of one query. */
 export interface ContinuousQueryState {

@@ -10,7 +10,7 @@ import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { removalToBatch } from "../../../models/series/points/removal-note.ts";
+import { pointRemovalToWriteBatch } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { latePointCutoff, mergeTimeSpans } from "./continuous-schedule.ts";
@@ -81,7 +81,7 @@ export class ContinuousResultUpdater {
       note: ({ batches, removals, index }) => {
         for (const batch of batches) this.#markLateWindows(batch, index);
         for (const removal of removals)
-          this.#markLateWindows(removalToBatch(removal), index, removal);
+          this.#markLateWindows(pointRemovalToWriteBatch(removal), index, removal);
       },
     });
     for (const query of this.#queries.list()) {

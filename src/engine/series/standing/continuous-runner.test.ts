@@ -5,7 +5,10 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { definitionKind, DefinitionStore } from "../../../models/series/catalog/definitions.ts";
+import {
+  catalogObjectKindCodes,
+  CatalogObjectStore,
+} from "../../../models/series/catalog/definitions.ts";
 import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
@@ -25,7 +28,7 @@ const SOURCE = 1;
 
 class Fixture {
   readonly parts: TestShard;
-  readonly definitions: DefinitionStore<StoredContinuousQuery>;
+  readonly definitions: CatalogObjectStore<StoredContinuousQuery>;
   /** The computed spans, in minutes since 12:00. */
   readonly runs: string[] = [];
   readonly warnings: string[] = [];
@@ -41,7 +44,7 @@ class Fixture {
   constructor(parts: TestShard) {
     this.parts = parts;
     const { shard, clock } = parts;
-    this.definitions = new DefinitionStore(definitionKind.continuousQuery, shard.tip);
+    this.definitions = new CatalogObjectStore(catalogObjectKindCodes.continuousQuery, shard.tip);
     this.#storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
     this.#runner = new ContinuousQueryRunner({
       shard,

@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { TIME_MAX } from "../../../models/series/catalog/series-time.ts";
+import { POINT_TIME_NS_MAX } from "../../../models/series/catalog/series-time.ts";
 import type { PointCopyQueryPlan } from "./copying-query-runner.ts";
 import { oldestSourceTime } from "./continuous-plan.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
@@ -100,5 +100,5 @@ async function copyWrites(
 function* spansFrom(first: bigint, now: bigint): Iterable<TimeSpan> {
   let from = first;
   for (; from + PAST_SPAN_NS < now; from += PAST_SPAN_NS) yield { from, to: from + PAST_SPAN_NS };
-  yield { from, to: TIME_MAX };
+  yield { from, to: POINT_TIME_NS_MAX };
 }

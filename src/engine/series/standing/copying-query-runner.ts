@@ -8,7 +8,7 @@
  * harmless because the points overwrite themselves in the same order. A BACKFILL is copied first.
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
-import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/definitions.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
 import { queryOwnerDeniedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
@@ -40,7 +40,7 @@ export interface PointCopyQueryRunnerOptions extends WriteFeedTaskOptions<Stored
   readonly plan: (text: string) => PointCopyQueryPlan;
 }
 
-type Query = NamedDefinition<StoredContinuousQuery>;
+type Query = NamedCatalogObject<StoredContinuousQuery>;
 
 export class PointCopyQueryRunner {
   readonly #options: PointCopyQueryRunnerOptions;

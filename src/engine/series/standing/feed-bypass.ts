@@ -7,7 +7,7 @@
  * missed points. So a row records whether points are bypassing the feed, or up to which record they
  * did.
  */
-import { jsonBytes, readJson } from "../../../models/series/catalog/catalog-rows.ts";
+import { encodeJsonBytes, decodeJsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -68,7 +68,7 @@ export class WriteFeedBypassSwitch {
 
   #store(row: BypassRow): void {
     try {
-      this.#parts.shard.run((tx) => tx.put(seriesFeedBypassKey, jsonBytes(row)));
+      this.#parts.shard.run((tx) => tx.put(seriesFeedBypassKey, encodeJsonBytes(row)));
     } catch {
       // Ignore the failure, which is safe: either points keep going through the feed, or streams
       // report a gap.
@@ -78,7 +78,7 @@ export class WriteFeedBypassSwitch {
 
 function rowIn(view: ReadView): BypassRow | undefined {
   const value = view.get(seriesFeedBypassKey);
-  return value && readJson<BypassRow>(value);
+  return value && decodeJsonBytes<BypassRow>(value);
 }
 
 function isOn(row: BypassRow | undefined): boolean {

@@ -5,8 +5,8 @@
  */
 import { logIndex } from "../../../base/ids.ts";
 import type {
-  NamedDefinition,
-  DefinitionStore,
+  NamedCatalogObject,
+  CatalogObjectStore,
 } from "../../../models/series/catalog/definitions.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -22,19 +22,19 @@ export interface WriteFeedTaskOptions<Content extends object> {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly feed: SeriesWriteFeed;
-  readonly definitions: DefinitionStore<Content>;
+  readonly definitions: CatalogObjectStore<Content>;
   /**
    * Returns why a task may not run now, or undefined if it may. Call changed() when the result
    * changes.
    */
-  readonly refusal?: (work: Omit<NamedDefinition<Content>, "content">) => string | undefined;
+  readonly refusal?: (work: Omit<NamedCatalogObject<Content>, "content">) => string | undefined;
   /** Formats a task's name for messages. */
   readonly shown: SeriesTaskNameFormatter;
   readonly warn: (message: string) => void;
 }
 
 export abstract class WriteFeedConsumer<Content extends object> {
-  readonly definition: NamedDefinition<Content>;
+  readonly definition: NamedCatalogObject<Content>;
   protected readonly reader: BatchingFeedReader;
   /** The feed position that is saved in the definition's row. */
   protected saved: number;
@@ -47,7 +47,7 @@ export abstract class WriteFeedConsumer<Content extends object> {
 
   constructor(
     options: WriteFeedTaskOptions<Content>,
-    definition: NamedDefinition<Content>,
+    definition: NamedCatalogObject<Content>,
     { saved, reads }: { readonly saved: number; readonly reads?: ReadsMeasurementPredicate },
   ) {
     this.#options = options;

@@ -24,7 +24,7 @@ import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { removalToBatch } from "../../../models/series/points/removal-note.ts";
+import { pointRemovalToWriteBatch } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -116,7 +116,7 @@ export class StandingSelectRunner {
     defaults: DefaultDatabaseAndPolicy,
     removals: readonly PointRemoval[],
   ): Promise<GroupNameAndTags[]> {
-    const data = this.#batchData(removals.map(removalToBatch));
+    const data = this.#batchData(removals.map(pointRemovalToWriteBatch));
     return listResultGroups(statement, this.#context(data, defaults));
   }
 

@@ -4,15 +4,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { definitionKind, DefinitionStore } from "../../../models/series/catalog/definitions.ts";
+import {
+  catalogObjectKindCodes,
+  CatalogObjectStore,
+} from "../../../models/series/catalog/definitions.ts";
 import { SeriesBindingManager } from "./series-bindings.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 
 test("SeriesBindingManager writes only due events, each once", async () => {
   const events = await EventsShard.open({ partitions: 1, maxAttempts: 2 });
   const { shard, clock, model } = events;
-  const kind = definitionKind.binding;
-  const definitions = new DefinitionStore<StoredSeriesBinding>(kind, shard.tip);
+  const kind = catalogObjectKindCodes.binding;
+  const definitions = new CatalogObjectStore<StoredSeriesBinding>(kind, shard.tip);
   const warnings: string[] = [];
   const open = (): SeriesBindingManager =>
     new SeriesBindingManager({

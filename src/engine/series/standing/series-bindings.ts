@@ -5,7 +5,7 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/definitions.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BindingGroupConsumer } from "../../events/binding-runner.ts";
@@ -38,17 +38,17 @@ export interface SeriesBindingManagerOptions extends Omit<
 > {
   readonly model: EventsModel;
   /** Parses a binding's statement. */
-  readonly plan: (binding: NamedDefinition<StoredSeriesBinding>) => TopicToSeriesBinding;
+  readonly plan: (binding: NamedCatalogObject<StoredSeriesBinding>) => TopicToSeriesBinding;
   /** Writes lines with times in ns into the binding's target. Must not throw. */
   readonly write: (
     tx: Transaction,
-    binding: NamedDefinition<StoredSeriesBinding>,
+    binding: NamedCatalogObject<StoredSeriesBinding>,
     lines: string,
   ) => void;
   /** Returns why the binding's target cannot be written now, or undefined if it can. */
-  readonly check: (binding: NamedDefinition<StoredSeriesBinding>) => string | undefined;
+  readonly check: (binding: NamedCatalogObject<StoredSeriesBinding>) => string | undefined;
   /** Throws LIMIT_EXCEEDED if the target has used up its quota. The events then wait. */
-  readonly checkRoom: (binding: NamedDefinition<StoredSeriesBinding>) => void;
+  readonly checkRoom: (binding: NamedCatalogObject<StoredSeriesBinding>) => void;
 }
 
 export class SeriesBindingManager {
@@ -88,7 +88,10 @@ export class SeriesBindingManager {
   };
 
   /** Returns why a binding is waiting, or why its last event could not be written. */
-  problemOf({ databaseId, name }: Omit<NamedDefinition<unknown>, "content">): string | undefined {
+  problemOf({
+    databaseId,
+    name,
+  }: Omit<NamedCatalogObject<unknown>, "content">): string | undefined {
     for (const bound of this.#runner.running.values()) {
       const { binding } = bound;
       if (binding.databaseId === databaseId && binding.name === name) return bound.problem;
@@ -106,7 +109,7 @@ export class SeriesBindingManager {
 /** Runs one binding as a member of its consumer group. */
 class BindingConsumer {
   readonly #options: SeriesBindingManagerOptions;
-  readonly binding: NamedDefinition<StoredSeriesBinding>;
+  readonly binding: NamedCatalogObject<StoredSeriesBinding>;
   problem: string | undefined;
   readonly #plan: TopicToSeriesBinding;
   readonly #times: PointTimeAllocator;
@@ -116,7 +119,10 @@ class BindingConsumer {
   #hasEnded = false;
   #isStopped = false;
 
-  constructor(options: SeriesBindingManagerOptions, binding: NamedDefinition<StoredSeriesBinding>) {
+  constructor(
+    options: SeriesBindingManagerOptions,
+    binding: NamedCatalogObject<StoredSeriesBinding>,
+  ) {
     this.#options = options;
     this.binding = binding;
     this.#plan = options.plan(binding);

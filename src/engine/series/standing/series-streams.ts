@@ -16,7 +16,7 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
+import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import {
   withoutHavingLimitAndOrder,
@@ -255,7 +255,7 @@ export class QueryStreamManager {
     const check = (): void => {
       const found = sourcePolicyIds(query.statement, defaults, catalog);
       // A different id means that the policy was dropped and recreated under the same name.
-      if (found.some((id, at) => id !== policies[at])) throw databaseNotFound(database);
+      if (found.some((id, at) => id !== policies[at])) throw databaseNotFoundError(database);
     };
     const source: QueryStreamSource = {
       reads,

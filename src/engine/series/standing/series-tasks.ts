@@ -9,8 +9,8 @@ import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import type {
-  NamedDefinition,
-  DefinitionStore,
+  NamedCatalogObject,
+  CatalogObjectStore,
 } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -137,7 +137,7 @@ export class SeriesTaskManager {
     const { continuousQueries, subscriptions, bindings } = this.#options.models;
     const report = (
       kind: SeriesTaskKind,
-      each: Pick<NamedDefinition<unknown>, "databaseId" | "name">,
+      each: Pick<NamedCatalogObject<unknown>, "databaseId" | "name">,
       state: SeriesTaskStatus | undefined,
     ): SeriesTaskReport => {
       const { name: database } = this.#databaseOf(each.databaseId);
@@ -263,7 +263,7 @@ export class SeriesTaskManager {
 
   #optionsOf<T extends object>(
     kind: SeriesTaskKind,
-    definitions: DefinitionStore<T>,
+    definitions: CatalogObjectStore<T>,
   ): WriteFeedTaskOptions<T> {
     return {
       ...this.#options,
@@ -313,7 +313,11 @@ export class SeriesTaskManager {
     });
   }
 
-  #writeBound(tx: Transaction, binding: NamedDefinition<StoredSeriesBinding>, text: string): void {
+  #writeBound(
+    tx: Transaction,
+    binding: NamedCatalogObject<StoredSeriesBinding>,
+    text: string,
+  ): void {
     const { writes, warn } = this.#options;
     const { name: database } = this.#databaseOf(binding.databaseId);
     const { policy } = bindingPlan(binding);
@@ -338,7 +342,7 @@ export class SeriesTaskManager {
 
 function bindingPlan({
   content,
-}: NamedDefinition<StoredSeriesBinding>): TopicToSeriesBinding & { policy: string } {
+}: NamedCatalogObject<StoredSeriesBinding>): TopicToSeriesBinding & { policy: string } {
   const [statement] = parseQuery(content.text);
   if (statement?.kind !== "create binding") {
     throw new QueryError("row of a binding has no such statement");

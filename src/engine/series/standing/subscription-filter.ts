@@ -6,8 +6,8 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
 import { buildMeasurementSource, buildSelectAll } from "../../../influxql/select-all.ts";
 import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
-import { policyNotFound } from "../../../models/series/catalog/series-error.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/definitions.ts";
+import { policyNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { StandingSelectRunner } from "./select-runner.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
@@ -21,11 +21,11 @@ export interface SubscriptionFilterDependencies {
 
 /** Throws NOT_FOUND if the subscription's policy was dropped. */
 export function createSubscriptionFilter(
-  { content }: NamedDefinition<StoredSubscription>,
+  { content }: NamedCatalogObject<StoredSubscription>,
   { catalog, database, runner }: SubscriptionFilterDependencies,
 ): SubscriptionFilter {
   const policy = catalog.policy(database, content.policy);
-  if (policy === undefined) throw policyNotFound(content.policy);
+  if (policy === undefined) throw policyNotFoundError(content.policy);
   const condition = content.condition === undefined ? undefined : parseCondition(content.condition);
   const defaults = { database: database.name, policy: policy.name };
   return async function* filter(all): AsyncGenerator<SeriesChunk, undefined> {

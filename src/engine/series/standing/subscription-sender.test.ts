@@ -4,7 +4,10 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
-import { definitionKind, DefinitionStore } from "../../../models/series/catalog/definitions.ts";
+import {
+  catalogObjectKindCodes,
+  CatalogObjectStore,
+} from "../../../models/series/catalog/definitions.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";
@@ -18,14 +21,14 @@ class Fixture {
   /** The destinations that currently reject points. */
   readonly down = new Set<string>();
   readonly sender: SubscriptionSender;
-  readonly #definitions: DefinitionStore<StoredSubscription>;
+  readonly #definitions: CatalogObjectStore<StoredSubscription>;
   readonly #storage: SeriesStorage;
 
   constructor(parts: TestShard) {
     this.parts = parts;
     const { shard, clock } = parts;
     this.#storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
-    this.#definitions = new DefinitionStore(definitionKind.subscription, shard.tip);
+    this.#definitions = new CatalogObjectStore(catalogObjectKindCodes.subscription, shard.tip);
     this.sender = new SubscriptionSender({
       shard,
       clock,

@@ -13,7 +13,7 @@
 import { toCronosError } from "../../../base/errors.ts";
 import { redactUrlSecrets } from "../../../base/redact-url.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { backoffMs } from "../../../ports/backoff.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -51,12 +51,12 @@ export type PointSender = (
 export interface SubscriptionOptions extends WriteFeedTaskOptions<StoredSubscription> {
   readonly random: Random;
   /** Creates the filter that selects a subscription's points and groups them by all tags. */
-  readonly filter: (subscription: NamedDefinition<StoredSubscription>) => SubscriptionFilter;
+  readonly filter: (subscription: NamedCatalogObject<StoredSubscription>) => SubscriptionFilter;
   /** Sends lines of a subscription. Rejects if the destination does not accept them. */
   readonly send: (
     destination: string,
     lines: string,
-    subscription: NamedDefinition<StoredSubscription>,
+    subscription: NamedCatalogObject<StoredSubscription>,
   ) => Promise<void>;
 }
 
@@ -102,7 +102,7 @@ export class SubscriptionSender {
   stateOf({
     databaseId,
     name,
-  }: Pick<NamedDefinition<unknown>, "databaseId" | "name">): SeriesTaskStatus {
+  }: Pick<NamedCatalogObject<unknown>, "databaseId" | "name">): SeriesTaskStatus {
     const states = [...this.#senders.running.values()]
       .filter(({ definition }) => definition.databaseId === databaseId && definition.name === name)
       .map(({ state }) => state);
@@ -139,7 +139,7 @@ class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
 
   constructor(
     options: SenderOptions,
-    subscription: NamedDefinition<StoredSubscription>,
+    subscription: NamedCatalogObject<StoredSubscription>,
     destinations: readonly string[],
   ) {
     const saved = subscription.content.positions?.[destinations.join(" ")];

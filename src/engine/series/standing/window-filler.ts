@@ -16,7 +16,7 @@ import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { compileHaving } from "../../../influxql/select/run/row-filter.ts";
-import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
+import { HOUR_NS_BIGINT } from "../../../models/series/catalog/series-time.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 
 /** The maximum number of groups in one stream with fill(). */
@@ -53,7 +53,7 @@ export interface EmptyWindowFillerOptions {
 export class EmptyWindowFiller {
   readonly #options: EmptyWindowFillerOptions;
   readonly #groups = new Map<string, KnownGroup>();
-  #unitNs = HOUR_NS_BIG;
+  #unitNs = HOUR_NS_BIGINT;
 
   constructor(options: EmptyWindowFillerOptions) {
     this.#options = options;
@@ -65,7 +65,7 @@ export class EmptyWindowFiller {
    */
   async begin({ from, to }: TimeSpan): Promise<void> {
     const length = to - from;
-    this.#unitNs = length > HOUR_NS_BIG ? length : HOUR_NS_BIG;
+    this.#unitNs = length > HOUR_NS_BIGINT ? length : HOUR_NS_BIGINT;
     const before = { from: from - KEPT_UNITS * this.#unitNs, to: from };
     for await (const chunk of this.#options.count(before, this.#unitNs)) {
       const last = chunk.rows.at(-1)?.[0];

@@ -12,13 +12,13 @@ import type {
   FieldTypeTimeRange,
 } from "../../../influxql/select-data.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
-import { viewOfBatches } from "../../../models/series/points/batch-view.ts";
+import { createViewOverWriteBatches } from "../../../models/series/points/batch-view.ts";
 import { emptySeriesIds } from "../../../models/series/index/series-ids.ts";
 import type {
   PointBatch,
   ScanRange,
   SeriesLocation,
-  SeriesView,
+  SeriesReadView,
 } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 
@@ -29,7 +29,7 @@ export class WriteBatchDataSource implements SelectDataSource {
   readonly #stored: SelectDataSource;
   readonly #batches: readonly WriteBatch[];
   /** The points, indexed on the first scan because many queries need only the tags. */
-  #points: SeriesView | undefined;
+  #points: SeriesReadView | undefined;
   /** The sorted ids of the written series, by measurement id. */
   readonly #series: ReadonlyMap<number, Uint32Array>;
   readonly #tags = new Map<number, TagIndex>();
@@ -92,7 +92,7 @@ export class WriteBatchDataSource implements SelectDataSource {
     fieldIds: readonly number[],
     range: ScanRange,
   ): Iterable<PointBatch> {
-    this.#points ??= viewOfBatches(this.#batches);
+    this.#points ??= createViewOverWriteBatches(this.#batches);
     return this.#points.scan(location, fieldIds, range);
   }
 

@@ -6,7 +6,10 @@
 import type { FieldInfo, FieldTypeTimeRange } from "../../../influxql/select-data.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
 import { toEpochSeconds } from "../../../models/series/catalog/series-time.ts";
-import { fullSecondsRange, ShardGroupRange } from "../../../models/series/catalog/shard-groups.ts";
+import {
+  allTimeRangeInSeconds,
+  ShardGroupsInTimeRange,
+} from "../../../models/series/catalog/shard-groups.ts";
 import type { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import { highestPrecedenceType } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -19,19 +22,19 @@ export function shardGroupsInRange(
   view: ReadView,
   { policyIds, from, to }: PolicyTimeRange,
   cache?: ShardGroupCache,
-): ShardGroupRange {
-  return new ShardGroupRange(view, {
+): ShardGroupsInTimeRange {
+  return new ShardGroupsInTimeRange(view, {
     cache,
     policyIds,
-    from: from === undefined ? fullSecondsRange.from : toEpochSeconds(from),
-    to: to === undefined ? fullSecondsRange.to : toEpochSeconds(to),
+    from: from === undefined ? allTimeRangeInSeconds.from : toEpochSeconds(from),
+    to: to === undefined ? allTimeRangeInSeconds.to : toEpochSeconds(to),
   });
 }
 
 /** Returns the fields that have points in the time range, with their types in that range. */
 export function fieldsInTimeRange(
   measurement: Measurement,
-  span: ShardGroupRange,
+  span: ShardGroupsInTimeRange,
 ): readonly FieldInfo[] {
   const there = span.fieldsOf(measurement);
   const { newestFields } = measurement;
@@ -53,7 +56,7 @@ export function fieldsInTimeRange(
  */
 export function fieldTypesInTimeRange(
   measurement: Measurement,
-  span: ShardGroupRange,
+  span: ShardGroupsInTimeRange,
 ): readonly Field[] {
   const { newestFields } = measurement;
   const isPlain = ({ name, isSet }: Field): boolean => {

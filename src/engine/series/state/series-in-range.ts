@@ -6,7 +6,10 @@ import type { Expression } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
-import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
 import { findMatchingSeriesIdsPausable } from "./match-series.ts";
 import { callOwningShards } from "../points/point-views.ts";
 import type { ShowContext } from "./statement-context.ts";
@@ -22,11 +25,14 @@ export function* findSeriesInTimeRange(
   const matchContext = { index: models.index, view, measurement, needsTag };
   const { range, rest } = extractTimeRange(condition, { now, zone: undefined });
   const ids = yield* findMatchingSeriesIdsPausable(rest, matchContext);
-  const { from = TIME_MIN, to = TIME_MAX } = range;
+  const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = range;
   if (range.from === undefined && range.to === undefined) return ids;
   const database = models.catalog.databases.find(({ id }) => id === measurement.databaseId);
   const policies = database?.policies ?? [];
-  const span = { from: from < TIME_MIN ? TIME_MIN : from, to: to > TIME_MAX ? TIME_MAX : to };
+  const span = {
+    from: from < POINT_TIME_NS_MIN ? POINT_TIME_NS_MIN : from,
+    to: to > POINT_TIME_NS_MAX ? POINT_TIME_NS_MAX : to,
+  };
   const spans = span.from > span.to ? [] : policies.map(({ id }) => ({ policyId: id, ...span }));
   const views = yield* state.wait(state.views());
   const asking = callOwningShards(views, ids, (shard, seriesIds) => {

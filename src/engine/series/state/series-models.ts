@@ -4,7 +4,10 @@
  */
 import { SeriesLookupCache } from "./lookup-cache.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { DefinitionStore, definitionKind } from "../../../models/series/catalog/definitions.ts";
+import {
+  CatalogObjectStore,
+  catalogObjectKindCodes,
+} from "../../../models/series/catalog/definitions.ts";
 import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";
@@ -32,10 +35,10 @@ export interface SeriesModels {
   readonly points: PointStore;
   readonly own: LocalPointStore;
   readonly spread: ShardedPointStore;
-  readonly continuousQueries: DefinitionStore<StoredContinuousQuery>;
-  readonly subscriptions: DefinitionStore<StoredSubscription>;
-  readonly bindings: DefinitionStore<StoredSeriesBinding>;
-  readonly apiKeys: DefinitionStore<StoredApiKey>;
+  readonly continuousQueries: CatalogObjectStore<StoredContinuousQuery>;
+  readonly subscriptions: CatalogObjectStore<StoredSubscription>;
+  readonly bindings: CatalogObjectStore<StoredSeriesBinding>;
+  readonly apiKeys: CatalogObjectStore<StoredApiKey>;
 }
 
 /** The options for the models' background work. */
@@ -46,13 +49,16 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   const { tip } = shard;
   const catalog = new Catalog(tip);
   const index = new SeriesIndex(tip, { runWork: (step) => storage.work(step) });
-  const continuousQueries = new DefinitionStore<StoredContinuousQuery>(
-    definitionKind.continuousQuery,
+  const continuousQueries = new CatalogObjectStore<StoredContinuousQuery>(
+    catalogObjectKindCodes.continuousQuery,
     tip,
   );
-  const subscriptions = new DefinitionStore<StoredSubscription>(definitionKind.subscription, tip);
-  const bindings = new DefinitionStore<StoredSeriesBinding>(definitionKind.binding, tip);
-  const apiKeys = new DefinitionStore<StoredApiKey>(definitionKind.apiKey, tip);
+  const subscriptions = new CatalogObjectStore<StoredSubscription>(
+    catalogObjectKindCodes.subscription,
+    tip,
+  );
+  const bindings = new CatalogObjectStore<StoredSeriesBinding>(catalogObjectKindCodes.binding, tip);
+  const apiKeys = new CatalogObjectStore<StoredApiKey>(catalogObjectKindCodes.apiKey, tip);
   const definitions = { continuousQueries, subscriptions, bindings, apiKeys };
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
   // Unlike the models above, the storage calls shard.attach() itself.

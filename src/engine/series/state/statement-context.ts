@@ -4,7 +4,7 @@
 import type { Measurement as MeasurementSource, ShowClauses } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import { databaseNotFound, seriesError } from "../../../models/series/catalog/series-error.ts";
+import { databaseNotFoundError, seriesError } from "../../../models/series/catalog/series-error.ts";
 import { toBinaryString } from "../../../models/series/index/series-tags.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { createRegexPredicate } from "./match-series.ts";
@@ -36,7 +36,7 @@ export function resolveStatementDatabase(
   const name = on === "" ? state.database : on;
   if (name === "") throw seriesError("INVALID_ARGUMENT", "database name required");
   const database = state.models.catalog.database(name);
-  if (database === undefined) throw databaseNotFound(name);
+  if (database === undefined) throw databaseNotFoundError(name);
   return database;
 }
 

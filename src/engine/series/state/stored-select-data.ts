@@ -12,16 +12,16 @@ import type {
   TagValueWithSeries,
   FieldTypeTimeRange,
 } from "../../../influxql/select-data.ts";
-import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
+import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
-import type { ShardGroupRange } from "../../../models/series/catalog/shard-groups.ts";
+import type { ShardGroupsInTimeRange } from "../../../models/series/catalog/shard-groups.ts";
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import type {
   PointBatch,
   ScanRange,
   SeriesLocation,
-  SeriesView,
+  SeriesReadView,
 } from "../../../models/series/columns/series-scan.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import type { CachedSeriesLookups } from "./lookup-cache.ts";
@@ -84,7 +84,7 @@ export interface StorageDataSourceDependencies {
   readonly tags: TagCache;
   /** The snapshot of the index, taken at the same moment as `points`. */
   readonly snapshot: Snapshot;
-  readonly points: SeriesView;
+  readonly points: SeriesReadView;
   /** Cached lookups that are valid for the snapshot. */
   readonly lookups?: CachedSeriesLookups;
 }
@@ -92,7 +92,7 @@ export interface StorageDataSourceDependencies {
 export class StorageDataSource implements SelectDataSource {
   readonly #state: StorageDataSourceDependencies;
   readonly #measurements = new Map<string, MeasurementInfo>();
-  readonly #spans = new Map<string, ShardGroupRange>();
+  readonly #spans = new Map<string, ShardGroupsInTimeRange>();
 
   constructor(state: StorageDataSourceDependencies) {
     this.#state = state;
@@ -101,7 +101,7 @@ export class StorageDataSource implements SelectDataSource {
   policyId(databaseName: string, policyName: string): number {
     const { catalog } = this.#state.models;
     const database = catalog.database(databaseName);
-    if (database === undefined) throw databaseNotFound(databaseName);
+    if (database === undefined) throw databaseNotFoundError(databaseName);
     return catalog.requirePolicy(database, policyName).id;
   }
 
@@ -171,7 +171,7 @@ export class StorageDataSource implements SelectDataSource {
     );
   }
 
-  #spanOf(key: string, policyId: number, { from, to }: FieldTypeTimeRange): ShardGroupRange {
+  #spanOf(key: string, policyId: number, { from, to }: FieldTypeTimeRange): ShardGroupsInTimeRange {
     return getOrCreate(this.#spans, key, () => {
       const { snapshot, lookups } = this.#state;
       return shardGroupsInRange(snapshot, { from, to, policyIds: [policyId] }, lookups?.groups);
@@ -181,7 +181,7 @@ export class StorageDataSource implements SelectDataSource {
 
 interface MeasurementScope {
   readonly policyId: number;
-  readonly span: ShardGroupRange;
+  readonly span: ShardGroupsInTimeRange;
 }
 
 /** Loads its fields and tags lazily, because often only a measurement's name is needed. */
@@ -190,7 +190,7 @@ class StoredMeasurement implements MeasurementInfo {
   readonly measurementId: number;
   readonly name: string;
   readonly #measurement: Measurement;
-  readonly #span: ShardGroupRange;
+  readonly #span: ShardGroupsInTimeRange;
   readonly #state: StorageDataSourceDependencies;
   #fields: readonly FieldInfo[] | undefined;
   #tagKeys: readonly string[] | undefined;

@@ -7,8 +7,8 @@ import { compileSelect } from "../../../influxql/select/compile/compile.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import {
-  databaseNotFound,
-  policyNotFound,
+  databaseNotFoundError,
+  policyNotFoundError,
   seriesError,
 } from "../../../models/series/catalog/series-error.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -31,7 +31,7 @@ export function createContinuousQuery(
 ): void {
   const { name } = statement;
   const database = models.catalog.database(statement.database);
-  if (database === undefined) throw databaseNotFound(statement.database);
+  if (database === undefined) throw databaseNotFoundError(statement.database);
   const select = qualifiedSelect(statement.select, database);
   const copies = compileGroupByInterval(select, 0n) === undefined;
   checkTarget(select, models);
@@ -78,9 +78,9 @@ function checkCopy(select: SelectStatement, { continuousQueries }: SeriesModels)
 function checkTarget({ into }: SelectStatement, { catalog }: SeriesModels): void {
   if (into === undefined) return;
   const target = catalog.database(into.database);
-  if (target === undefined) throw databaseNotFound(into.database);
+  if (target === undefined) throw databaseNotFoundError(into.database);
   if (catalog.policy(target, into.policy) === undefined) {
-    throw policyNotFound(`${into.database}.${into.policy}`);
+    throw policyNotFoundError(`${into.database}.${into.policy}`);
   }
 }
 

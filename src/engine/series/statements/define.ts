@@ -11,7 +11,7 @@ import type {
   Field,
   Measurement,
 } from "../../../models/series/catalog/measurement.ts";
-import { fieldType } from "../../../models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../../models/series/columns/field-type.ts";
 import type { PolicySpec } from "../../../models/series/catalog/retention-policy.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -230,7 +230,7 @@ function alterMeasurement(
     }
     case "set type": {
       const field = requireField(measurement, change.field);
-      return catalog.setFieldType(tx, measurement, { field, type: fieldType[change.type] });
+      return catalog.setFieldType(tx, measurement, { field, type: fieldTypeCodes[change.type] });
     }
     case "rename tag":
       return models.index.renameTag(tx, measurement.id, change);

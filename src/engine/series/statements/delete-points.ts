@@ -7,7 +7,10 @@ import { extractTimeRange } from "../../../influxql/select/compile/time-conditio
 import { someSubexpression } from "../../../influxql/walk.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
-import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
 import { findMatchingSeriesIds, mentionsTime } from "../state/match-series.ts";
 import { fieldsInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
@@ -43,7 +46,7 @@ export async function deletePoints(
 ): Promise<void> {
   const database = state.models.catalog.requireDatabase(state.database);
   const { range, rest } = extractTimeRange(condition, { now: state.now, zone: undefined });
-  const { from = TIME_MIN, to = TIME_MAX } = range;
+  const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = range;
   for (const measurement of matchingMeasurements(state, database, sources)) {
     const seriesIds = candidateSeries(measurement, rest, state);
     for (const { id: policyId } of database.policies) {

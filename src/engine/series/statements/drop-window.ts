@@ -9,8 +9,8 @@
  */
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
-import type { WindowId } from "../../../models/series/catalog/rows.ts";
-import { ascendingIds, intersectIds } from "../../../models/series/index/series-ids.ts";
+import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
+import { toSortedSeriesIds, intersectIds } from "../../../models/series/index/series-ids.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { windowsAsInfluxShards } from "../show/show-server.ts";
@@ -22,7 +22,7 @@ export interface DropWindowDependencies {
 }
 
 export interface WindowToDrop {
-  readonly at: WindowId;
+  readonly at: TimeWindowId;
   readonly database: SeriesDatabase;
   /** Returns true if the window must still be dropped under the current policy. */
   readonly isDoomed: (policy: RetentionPolicy) => boolean;
@@ -54,7 +54,7 @@ export async function dropStorageWindow(
     }
     // The window is to be kept after all, so drop only the points of series that were already
     // removed from the index.
-    else models.points.drop(tx, { policyIds, seriesIds: ascendingIds(removedIds.flat()) });
+    else models.points.drop(tx, { policyIds, seriesIds: toSortedSeriesIds(removedIds.flat()) });
   });
 }
 

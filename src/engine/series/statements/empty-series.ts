@@ -3,7 +3,7 @@
  * removed.
  */
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
-import type { WindowId } from "../../../models/series/catalog/rows.ts";
+import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
 /** The number of series that one operation checks. */
@@ -13,7 +13,7 @@ export interface PossiblyEmptySeries {
   readonly measurement: Measurement;
   readonly seriesIds: Uint32Array;
   /** A window that is being dropped. Its points are ignored as long as isStill() returns true. */
-  readonly doomed?: { readonly at: WindowId; isStill(): boolean };
+  readonly doomed?: { readonly at: TimeWindowId; isStill(): boolean };
 }
 
 /** Removes the given series that are empty. Resolves with their ids when that is durable. */

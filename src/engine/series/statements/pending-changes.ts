@@ -13,15 +13,18 @@ import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { Measurement, TagValueRename } from "../../../models/series/catalog/measurement.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
-import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import { withRenamedValue } from "../../../models/series/index/series-tags.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
+import { applyTagValueRename } from "../../../models/series/index/series-tags.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { removeEmptySeries } from "./empty-series.ts";
-import { splitBatch } from "../../../models/series/lines/split-batch.ts";
+import { splitBatchByShard } from "../../../models/series/lines/split-batch.ts";
 
 /** The number of series that are copied and then dropped together. */
 const SERIES_PER_ROUND = 1024;
@@ -132,7 +135,13 @@ class MeasurementRewriter {
     const { shard, models } = this.#parts;
     const seriesIds = models.index.seriesOf(shard.tip, this.#id);
     for (const { id: policyId } of this.#policies) {
-      await models.points.delete({ policyId, seriesIds, from: TIME_MIN, to: TIME_MAX, fieldIds });
+      await models.points.delete({
+        policyId,
+        seriesIds,
+        from: POINT_TIME_NS_MIN,
+        to: POINT_TIME_NS_MAX,
+        fieldIds,
+      });
     }
     await removeEmptySeries({ measurement: this.#measurement, seriesIds }, models);
   }
@@ -159,7 +168,7 @@ class MeasurementRewriter {
     const { shard, models, clock } = this.#parts;
     const isKept = (): boolean => this.#policies.some(({ id }) => id === policy.id);
     let left = seriesIds;
-    let from = TIME_MIN;
+    let from = POINT_TIME_NS_MIN;
     while (left.length > 0 && isKept()) {
       // Open new snapshots for each batch of points, because a long-lived snapshot retains disk
       // space and hash slots may move.
@@ -191,11 +200,13 @@ class MeasurementRewriter {
       const tags = index.binaryTagsOf(tx, this.#id, id);
       // Skip a series that was dropped after its points were read.
       if (tags === undefined) continue;
-      const found = index.lookUp(tx, this.#id, withRenamedValue(tags, names));
+      const found = index.lookUp(tx, this.#id, applyTagValueRename(tags, names));
       targets.set(id, typeof found === "number" ? found : index.create(tx, found));
     }
     index.flush(tx);
-    for (const kept of splitBatch(batch, (id) => (targets.has(id) ? 0 : undefined)).values()) {
+    for (const kept of splitBatchByShard(batch, (id) =>
+      targets.has(id) ? 0 : undefined,
+    ).values()) {
       points.write(tx, { ...kept, seriesIds: kept.seriesIds.map((id) => targets.get(id) ?? id) });
     }
   }

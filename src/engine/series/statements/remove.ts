@@ -7,7 +7,7 @@ import type { Expression, Statement, StatementOf } from "../../../influxql/ast.t
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
-import { databaseNotFound, seriesError } from "../../../models/series/catalog/series-error.ts";
+import { databaseNotFoundError, seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { subtractIds } from "../../../models/series/index/series-ids.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -47,7 +47,7 @@ export async function executeSeriesRemoval(
 ): Promise<void> {
   const { models } = state;
   const database = models.catalog.database(state.database);
-  if (database === undefined) throw databaseNotFound(state.database);
+  if (database === undefined) throw databaseNotFoundError(state.database);
   if (statement.kind === "drop measurement") {
     return await context.shard.execute((tx) => {
       tx.useReserve();

@@ -8,7 +8,7 @@
 import { toCronosError } from "../../../base/errors.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
-import { HOUR_NS_BIG, MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
+import { HOUR_NS_BIGINT, MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
@@ -152,5 +152,5 @@ export class RetentionEnforcer {
 }
 
 function endOf({ windowHours }: RetentionPolicy, startHour: number): bigint {
-  return BigInt(startHour + windowHours) * HOUR_NS_BIG;
+  return BigInt(startHour + windowHours) * HOUR_NS_BIGINT;
 }

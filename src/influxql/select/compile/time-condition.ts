@@ -5,7 +5,10 @@
 import { floorDivide } from "../../../base/bigints.ts";
 import { daysInMonth, dateToEpochDays } from "../../../base/calendar.ts";
 import type { BinaryOperator, Expression } from "../../ast.ts";
-import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
 import { unreachable } from "../../../base/assert.ts";
 import { QueryError } from "./query-error.ts";
 import { localTimeToUtc, zoneOffsetLookupFor } from "./zone-time.ts";
@@ -129,15 +132,20 @@ function boundOf(
     if (isDate) throw new QueryError("invalid timestamp string");
     throw new QueryError(`invalid operation: time and ${goTypeNameOf(operand)} are not compatible`);
   }
-  // Reject timestamps at or below TIME_MIN, which is reserved for "no bound". Plain numbers outside
-  // the range are clamped instead.
-  if (!value.isSpan && value.ns <= TIME_MIN) {
+  // Reject timestamps at or below POINT_TIME_NS_MIN, which is reserved for "no bound". Plain
+  // numbers outside the range are clamped instead.
+  if (!value.isSpan && value.ns <= POINT_TIME_NS_MIN) {
     throw new QueryError(`time ${formatTime(value.ns)} underflows time literal`);
   }
-  if (!value.isSpan && value.ns > TIME_MAX) {
+  if (!value.isSpan && value.ns > POINT_TIME_NS_MAX) {
     throw new QueryError(`time ${formatTime(value.ns)} overflows time literal`);
   }
-  const ns = value.ns < TIME_MIN ? TIME_MIN : value.ns > TIME_MAX ? TIME_MAX : value.ns;
+  const ns =
+    value.ns < POINT_TIME_NS_MIN
+      ? POINT_TIME_NS_MIN
+      : value.ns > POINT_TIME_NS_MAX
+        ? POINT_TIME_NS_MAX
+        : value.ns;
   switch (operator) {
     case ">":
       return { from: ns + 1n, to: undefined };

@@ -4,7 +4,10 @@
  * also be calendar months.
  */
 import { floorDivide, floorRemainder } from "../../../base/bigints.ts";
-import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
 import type { ZoneOffsetLookup } from "./zone-time.ts";
 import {
   localTimeToUtc,
@@ -61,8 +64,8 @@ export function windowContaining(interval: GroupByInterval, time: bigint): TimeW
     const into = floorRemainder(time - interval.offsetNs, interval.ns);
     const start = time - into;
     return {
-      start: start < TIME_MIN ? TIME_MIN : start,
-      end: start + interval.ns > TIME_MAX ? TIME_MAX : start + interval.ns,
+      start: start < POINT_TIME_NS_MIN ? POINT_TIME_NS_MIN : start,
+      end: start + interval.ns > POINT_TIME_NS_MAX ? POINT_TIME_NS_MAX : start + interval.ns,
     };
   }
   return zonedWindow(interval, time, zone);

@@ -1,7 +1,7 @@
 /** Casts columns to other types, and combines the type variants of a field into one column. */
 import type { Column } from "../../../models/series/columns/column.ts";
 import { convertColumn } from "../../../models/series/columns/convert-column.ts";
-import { fieldType, fieldTypeName } from "../../../models/series/columns/field-type.ts";
+import { fieldTypeCodes, fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { FieldType } from "../../../models/series/columns/field-type.ts";
 import { MutableColumn } from "../../../models/series/columns/mutable-column.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
@@ -23,15 +23,15 @@ export interface MixedTypeColumn {
 export function castColumn(column: Column, type: ColumnType): Column | undefined {
   const own = fieldTypeName(column.type);
   if (own === type || type === "unknown") return column;
-  if (column.type === fieldType.string) return type === "tag" ? column : undefined;
-  if (column.type === fieldType.boolean) return undefined;
+  if (column.type === fieldTypeCodes.string) return type === "tag" ? column : undefined;
+  if (column.type === fieldTypeCodes.boolean) return undefined;
   const { values, present } = column;
   if (type === "float") {
     const floats = values instanceof Float64Array ? values : Float64Array.from(values, Number);
-    return { type: fieldType.float, values: floats, present };
+    return { type: fieldTypeCodes.float, values: floats, present };
   }
-  if (column.type === fieldType.float && type === "integer") {
-    return { type: fieldType.integer, values: truncated(column.values), present };
+  if (column.type === fieldTypeCodes.float && type === "integer") {
+    return { type: fieldTypeCodes.integer, values: truncated(column.values), present };
   }
   return isIntegerType(type) ? castToIntegerColumn(column, type) : undefined;
 }
@@ -41,7 +41,7 @@ function castToIntegerColumn(
   { values, present }: Column,
   type: "integer" | "unsigned",
 ): Column | undefined {
-  const column = new MutableColumn(fieldType[type], values.length);
+  const column = new MutableColumn(fieldTypeCodes[type], values.length);
   for (let row = 0; row < values.length; row++) {
     const value =
       present?.[row] === 0 ? undefined : toIntegerInRange(values[row] as number | bigint, type);

@@ -7,8 +7,8 @@ import { must } from "../../../base/assert.ts";
 import { compareKeys } from "../../../base/key.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, Reference } from "../../ast.ts";
-import type { PointBatch, SeriesView } from "../../../models/series/columns/series-scan.ts";
-import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import type { PointBatch, SeriesReadView } from "../../../models/series/columns/series-scan.ts";
+import { POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { MeasurementReadSpec } from "../../point-shards.ts";
 import type { SelectContext } from "../../result.ts";
 import type { FieldInfo, Tags } from "../../select-data.ts";
@@ -348,7 +348,7 @@ export function bindColumnsToMeasurement(
 }
 
 export interface SeriesScanContext extends Pick<GroupPlanningSettings, "countPoints"> {
-  readonly view: Pick<SeriesView, "scan">;
+  readonly view: Pick<SeriesReadView, "scan">;
 }
 
 /** Makes the streams of a measurement's series. */
@@ -484,7 +484,8 @@ function* rowsOf(input: SubqueryOrJoinInput, { plan, settings }: Scope): Pausabl
  */
 function boundsOfRows(bounds: ScanTimeBounds, { compiled }: SelectPlan): ScanTimeBounds {
   const { interval } = compiled;
-  const from = interval === undefined ? TIME_MIN : windowContaining(interval, bounds.from).start;
+  const from =
+    interval === undefined ? POINT_TIME_NS_MIN : windowContaining(interval, bounds.from).start;
   return { ...bounds, from };
 }
 

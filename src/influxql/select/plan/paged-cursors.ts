@@ -5,9 +5,9 @@
  *   page   hour, offset, value of each slot;  hour, offset, value …
  */
 import type { Column } from "../../../models/series/columns/column.ts";
-import { fieldType } from "../../../models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
-import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
 import type { ColumnType } from "../../column-type.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { CellValue } from "../../result.ts";
@@ -73,7 +73,7 @@ export class PagedStreamCursors implements StreamCursors {
     const { binding, values, isCut } = this.#pageOf(streamIndex);
     const start = (this.#starts[streamIndex] ?? 0) + HEAD + binding.slots.length;
     if (start < values.length) return this.#moveTo(streamIndex, start);
-    const last = timeAtOffset(
+    const last = windowOffsetToEpochNs(
       this.#heap.hours[streamIndex] ?? 0,
       this.#heap.offsets[streamIndex] ?? 0,
     );
@@ -252,18 +252,18 @@ function columnOf(value: CellValue, type: ColumnType): Column | undefined {
   const present = undefined;
   switch (typeof value) {
     case "number": {
-      const kind = isIntegerType(type) ? fieldType[type] : fieldType.float;
+      const kind = isIntegerType(type) ? fieldTypeCodes[type] : fieldTypeCodes.float;
       return { type: kind, values: Float64Array.of(value), present };
     }
     case "bigint":
       if (type === "unsigned") {
-        return { type: fieldType.unsigned, values: BigUint64Array.of(value), present };
+        return { type: fieldTypeCodes.unsigned, values: BigUint64Array.of(value), present };
       }
-      return { type: fieldType.integer, values: BigInt64Array.of(value), present };
+      return { type: fieldTypeCodes.integer, values: BigInt64Array.of(value), present };
     case "boolean":
-      return { type: fieldType.boolean, values: Uint8Array.of(value ? 1 : 0), present };
+      return { type: fieldTypeCodes.boolean, values: Uint8Array.of(value ? 1 : 0), present };
     case "string":
-      return { type: fieldType.string, values: [value], present };
+      return { type: fieldTypeCodes.string, values: [value], present };
     default:
       return undefined;
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fieldType } from "../../../models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { QueryPointBatch } from "./points.ts";
 
@@ -12,7 +12,7 @@ const batch: PointBatch = {
   lastOffset: 1,
   offsets: () => Float64Array.of(0, 1),
   column: () => ({
-    type: fieldType.float,
+    type: fieldTypeCodes.float,
     values: Float64Array.of(1.5, 2.5),
     present: undefined,
   }),

@@ -5,9 +5,9 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Column } from "../../../models/series/columns/column.ts";
-import { fieldType } from "../../../models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../../models/series/columns/field-type.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
-import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
 import { toNumberIfSafe } from "../../functions/int64.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { CellValue } from "../../result.ts";
@@ -142,7 +142,7 @@ export class QueryPointBatch {
   }
 
   time(row: number): bigint {
-    return timeAtOffset(this.startHour, this.offsets[row] ?? 0);
+    return windowOffsetToEpochNs(this.startHour, this.offsets[row] ?? 0);
   }
 }
 
@@ -159,8 +159,8 @@ export function hasValueAt(column: Column, row: number): boolean {
 /** Returns the value in a row of a column. The value must be present. */
 export function columnValueAt(column: Column, row: number): FieldValue {
   const value = column.values[row] ?? 0;
-  if (typeof value === "number" && column.type !== fieldType.boolean) return value;
-  if (column.type === fieldType.boolean) return value === 1;
+  if (typeof value === "number" && column.type !== fieldTypeCodes.boolean) return value;
+  if (column.type === fieldTypeCodes.boolean) return value === 1;
   return typeof value === "bigint" ? toNumberIfSafe(value) : value;
 }
 
@@ -204,9 +204,9 @@ export function pickColumnRows(column: Column, rows: Uint32Array): Column {
   const kept =
     present === undefined ? undefined : Uint8Array.from(rows, (row) => present[row] ?? 0);
   switch (column.type) {
-    case fieldType.float:
+    case fieldTypeCodes.float:
       return { type: column.type, values: pickFloats(column.values, rows), present: kept };
-    case fieldType.integer: {
+    case fieldTypeCodes.integer: {
       const { values } = column;
       const picked =
         values instanceof Float64Array
@@ -214,7 +214,7 @@ export function pickColumnRows(column: Column, rows: Uint32Array): Column {
           : BigInt64Array.from(rows, (row) => values[row] ?? 0n);
       return { type: column.type, values: picked, present: kept };
     }
-    case fieldType.unsigned: {
+    case fieldTypeCodes.unsigned: {
       const { values } = column;
       const picked =
         values instanceof Float64Array
@@ -222,13 +222,13 @@ export function pickColumnRows(column: Column, rows: Uint32Array): Column {
           : BigUint64Array.from(rows, (row) => values[row] ?? 0n);
       return { type: column.type, values: picked, present: kept };
     }
-    case fieldType.string:
+    case fieldTypeCodes.string:
       return {
         ...column,
         values: Array.from(rows, (row) => column.values[row] ?? ""),
         present: kept,
       };
-    case fieldType.boolean:
+    case fieldTypeCodes.boolean:
       return {
         ...column,
         values: Uint8Array.from(rows, (row) => column.values[row] ?? 0),

@@ -35,7 +35,10 @@ import type { GroupByInterval } from "../compile/windows.ts";
 import { isIntegerType } from "../../column-type.ts";
 import { wrapToUint64 } from "../../functions/int64.ts";
 import { fieldValueAsInt } from "../../functions/point-function.ts";
-import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
 
 export interface AggregateSettings {
   readonly plan: SelectPlan;
@@ -264,7 +267,9 @@ export class GroupAggregator {
   ): Promise<FunctionResultSeries> {
     const { plan, bounds: inner, tieSlots } = this.#settings;
     const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
-    const [from, to] = isLater ? [inner.to + 1n, TIME_MAX] : [TIME_MIN, inner.from - 1n];
+    const [from, to] = isLater
+      ? [inner.to + 1n, POINT_TIME_NS_MAX]
+      : [POINT_TIME_NS_MIN, inner.from - 1n];
     if (functionTraitsOf(call).spansGaps !== true || !isStored || from > to)
       return emptyFunctionResultSeries;
     const bounds = { ...inner, from, to };

@@ -7,7 +7,10 @@
  * window.
  */
 import { floorDivide } from "../../../base/bigints.ts";
-import { HOUR_NS_BIG, timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import {
+  HOUR_NS_BIGINT,
+  windowOffsetToEpochNs,
+} from "../../../models/series/catalog/series-time.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import type { GroupByInterval } from "../compile/windows.ts";
@@ -76,21 +79,21 @@ export class TimeBuckets {
     this.endOffset = grid.endOffset;
     if (this.#denseCount > 0) return windowIndex;
     const known = this.#slots.get(windowIndex);
-    return known ?? this.#add(windowIndex, timeAtOffset(startHour, offset));
+    return known ?? this.#add(windowIndex, windowOffsetToEpochNs(startHour, offset));
   }
 
   /** Returns the number of the window that begins at `start`. */
   slotOf(start: bigint): number {
-    const hour = floorDivide(start, HOUR_NS_BIG);
-    return this.locate(Number(hour), Number(start - hour * HOUR_NS_BIG));
+    const hour = floorDivide(start, HOUR_NS_BIGINT);
+    return this.locate(Number(hour), Number(start - hour * HOUR_NS_BIGINT));
   }
 
   #locateSlowly(startHour: number, offset: number): number {
     const { interval } = this.options;
     if (interval === undefined) return 0;
-    const time = timeAtOffset(startHour, offset);
+    const time = windowOffsetToEpochNs(startHour, offset);
     const { start, end } = windowContaining(interval, time);
-    this.endOffset = Number(end - BigInt(startHour) * HOUR_NS_BIG);
+    this.endOffset = Number(end - BigInt(startHour) * HOUR_NS_BIGINT);
     return this.#slots.get(start) ?? this.#add(start, time);
   }
 
@@ -154,7 +157,7 @@ class UniformGrid {
 
   windowIndexOf(startHour: number, offset: number): number {
     if (startHour !== this.#hour) {
-      const at = BigInt(startHour) * HOUR_NS_BIG - this.#shift;
+      const at = BigInt(startHour) * HOUR_NS_BIGINT - this.#shift;
       const windowIndex = floorDivide(at, this.#lengthNs);
       this.#hour = startHour;
       this.#hourWindowIndex = Number(windowIndex - this.#originWindowIndex);

@@ -3,7 +3,7 @@
  * parallel arrays, which avoids a promise per row.
  */
 import { must } from "../../../base/assert.ts";
-import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
 import type { PointEmitter } from "../../functions/point-function.ts";
 import { ScopedMemoryAccount } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
@@ -89,7 +89,7 @@ export async function firstTimeOfAnyStream(
 ): Promise<bigint | undefined> {
   for (const stream of streams) {
     for await (const points of stream.read({ ...bounds, takesFew: true })) {
-      return timeAtOffset(points.startHour, points.firstOffset);
+      return windowOffsetToEpochNs(points.startHour, points.firstOffset);
     }
   }
   return undefined;

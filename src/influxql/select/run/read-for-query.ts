@@ -2,7 +2,7 @@
  * Serves the scan and aggregation requests of a query that runs on another shard (point-shards.ts).
  */
 import { must } from "../../../base/assert.ts";
-import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
+import type { SeriesReadView } from "../../../models/series/columns/series-scan.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type {
   RequestedSeries,
@@ -26,7 +26,7 @@ import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { serializePoints } from "./serialize-points.ts";
 
 export interface ShardReadContext {
-  readonly view: SeriesView;
+  readonly view: SeriesReadView;
   readonly pacer: EventLoopPacer<PacingContext>;
   readonly memory: MemoryAccount;
 }
@@ -158,7 +158,7 @@ class CountingReader {
   #batches = 0;
   #points = 0;
 
-  constructor(sources: readonly MeasurementReadSpec[], view: SeriesView) {
+  constructor(sources: readonly MeasurementReadSpec[], view: SeriesReadView) {
     const countPoints = (count: number): void => {
       this.#batches++;
       this.#points += count;

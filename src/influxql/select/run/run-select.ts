@@ -4,7 +4,10 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, SelectStatement } from "../../ast.ts";
-import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+} from "../../../models/series/catalog/series-time.ts";
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { SelectContext, CellValue } from "../../result.ts";
@@ -64,7 +67,11 @@ export class SelectExecution {
     this.#settings = settings;
     this.#slots = collectInputColumns(plan);
     const { range, isAscending } = plan.compiled;
-    this.#bounds = { from: range.from ?? TIME_MIN, to: range.to ?? TIME_MAX, isAscending };
+    this.#bounds = {
+      from: range.from ?? POINT_TIME_NS_MIN,
+      to: range.to ?? POINT_TIME_NS_MAX,
+      isAscending,
+    };
   }
 
   /** Returns the groups in result order, or an empty list if the query cannot produce rows. */

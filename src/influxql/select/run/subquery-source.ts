@@ -3,9 +3,12 @@
  * BY dimensions become tags.
  */
 import type { Column } from "../../../models/series/columns/column.ts";
-import { fieldType } from "../../../models/series/columns/field-type.ts";
+import { fieldTypeCodes } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
-import { HOUR_NS_BIG, windowStartOf } from "../../../models/series/catalog/series-time.ts";
+import {
+  HOUR_NS_BIGINT,
+  windowStartHourFromNs,
+} from "../../../models/series/catalog/series-time.ts";
 import { functionTraitsOf } from "../../functions/function-traits.ts";
 import type { CellValue } from "../../result.ts";
 import type { SourceColumns } from "../plan/expand.ts";
@@ -102,7 +105,7 @@ function timeOf(row: readonly CellValue[] | undefined): bigint {
 }
 
 function windowOfRow(row: readonly CellValue[] | undefined): number {
-  return windowStartOf(timeOf(row), WINDOW_HOURS);
+  return windowStartHourFromNs(timeOf(row), WINDOW_HOURS);
 }
 
 class RowBatch implements PointBatch {
@@ -119,7 +122,7 @@ class RowBatch implements PointBatch {
     types: readonly ColumnType[],
     startHour: number,
   ) {
-    const start = BigInt(startHour) * HOUR_NS_BIG;
+    const start = BigInt(startHour) * HOUR_NS_BIGINT;
     this.startHour = startHour;
     this.count = rows.length;
     this.#rows = rows;
@@ -147,30 +150,30 @@ function columnOf(values: readonly CellValue[], type: ColumnType): Column | unde
   const present = Uint8Array.from(values, (value) => (value === null ? 0 : 1));
   switch (type) {
     case "float":
-      return { type: fieldType.float, values: Float64Array.from(values, Number), present };
+      return { type: fieldTypeCodes.float, values: Float64Array.from(values, Number), present };
     case "integer": {
       const isWide = values.some((value) => typeof value === "bigint");
       const numbers = isWide
         ? BigInt64Array.from(values, (value) => BigInt(value ?? 0))
         : Float64Array.from(values, Number);
-      return { type: fieldType.integer, values: numbers, present };
+      return { type: fieldTypeCodes.integer, values: numbers, present };
     }
     case "unsigned": {
       const numbers = values.some((value) => typeof value === "bigint")
         ? BigUint64Array.from(values, (value) => BigInt(value ?? 0))
         : Float64Array.from(values, Number);
-      return { type: fieldType.unsigned, values: numbers, present };
+      return { type: fieldTypeCodes.unsigned, values: numbers, present };
     }
     case "string":
     case "tag":
       return {
-        type: fieldType.string,
+        type: fieldTypeCodes.string,
         values: values.map((value) => (typeof value === "string" ? value : "")),
         present,
       };
     case "boolean":
       return {
-        type: fieldType.boolean,
+        type: fieldTypeCodes.boolean,
         values: Uint8Array.from(values, (value) => (value === true ? 1 : 0)),
         present,
       };

@@ -14,7 +14,10 @@ import {
 } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, bsonTypeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonRegex, BsonValue } from "../../../bson/types.ts";
-import { checkCombiningMarks, FOLDED_LENGTH_MAX } from "../../../mql/collation-limits.ts";
+import {
+  checkCombiningMarkLimit,
+  SYNC_FOLD_CHARACTERS_MAX,
+} from "../../../mql/collation-limits.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { isSlowToCompare } from "../../../mql/pipeline/group-key.ts";
@@ -121,8 +124,8 @@ function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRan
       if (collation === undefined || typeof value !== "string") return undefined;
       // Give up on a very long string, because a collation key cannot be computed from just a
       // prefix.
-      if (value.length > FOLDED_LENGTH_MAX) return undefined;
-      checkCombiningMarks(value);
+      if (value.length > SYNC_FOLD_CHARACTERS_MAX) return undefined;
+      checkCombiningMarkLimit(value);
       slowLength += value.length;
       keys.add(encodeOrderedKey(collation.foldText(value)));
       isExact = false;

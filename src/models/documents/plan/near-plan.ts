@@ -8,7 +8,7 @@
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
-import { isNearCondition, parseNear } from "../../../mql/filter/geo/near-distance.ts";
+import { isNearCondition, parseNearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { CompiledIndexRules } from "../bucket-rules.ts";
@@ -52,7 +52,7 @@ export function planNearQuery(
     (each) => each.kind === "geo" && isNearCondition(each.shape),
   );
   if (node?.kind !== "geo") return undefined;
-  const near = parseNear(node.shape);
+  const near = parseNearCondition(node.shape);
   const plans = indexes.flatMap((rules) => {
     const { search: keys, index } = rules;
     if (!(keys instanceof GeoKeyExtractor) || !indexHasAllMatches(rules, wanted)) return [];

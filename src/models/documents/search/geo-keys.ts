@@ -11,14 +11,14 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, encodeKeyU8 } from "../../../base/key.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { CELLS_PER_DOCUMENT_MAX } from "../../../mql/filter/geo/cell-space.ts";
-import type { CellId, CellSpace } from "../../../mql/filter/geo/cell-space.ts";
+import type { CellId, GeoCellGrid } from "../../../mql/filter/geo/cell-space.ts";
 import { boxAround, parseGeoCondition } from "../../../mql/filter/geo/geo-test.ts";
 import type { QueryArea } from "../../../mql/filter/geo/geo-test.ts";
-import { isNearCondition, parseNear } from "../../../mql/filter/geo/near-distance.ts";
-import { createLocationFinder } from "../../../mql/filter/geo/nearest-location.ts";
-import { PlaneCells } from "../../../mql/filter/geo/plane-cells.ts";
-import { SphereCells } from "../../../mql/filter/geo/sphere-cells.ts";
-import { loadS2 } from "../../../mql/filter/search-packages.ts";
+import { isNearCondition, parseNearCondition } from "../../../mql/filter/geo/near-distance.ts";
+import { createGeoValueExtractor } from "../../../mql/filter/geo/nearest-location.ts";
+import { PlanarCellGrid } from "../../../mql/filter/geo/plane-cells.ts";
+import { SphericalCellGrid } from "../../../mql/filter/geo/sphere-cells.ts";
+import { loadS2GeometryLibrary } from "../../../mql/filter/search-packages.ts";
 import type { Index } from "../bucket.ts";
 import { GeoFieldValidator } from "../geo-field-validator.ts";
 import type { RowRange } from "../rows.ts";
@@ -40,9 +40,9 @@ const ONE_CELL: Key = "\x00";
 export interface GeoField {
   readonly path: string;
   readonly kind: "2d" | "2dsphere";
-  readonly space: CellSpace;
+  readonly space: GeoCellGrid;
   readonly head: Key;
-  readonly placesOf: ReturnType<typeof createLocationFinder>;
+  readonly placesOf: ReturnType<typeof createGeoValueExtractor>;
 }
 
 export class GeoKeyExtractor {
@@ -55,8 +55,10 @@ export class GeoKeyExtractor {
     const fields = geoIndexesOf(index);
     this.fields = fields.map(({ path, kind }, at) => {
       const space =
-        kind === "2d" ? new PlaneCells(coordinateRangeOf2dIndex(index.others)) : new SphereCells();
-      return { path, kind, space, head: encodeKeyU8(at), placesOf: createLocationFinder(path) };
+        kind === "2d"
+          ? new PlanarCellGrid(coordinateRangeOf2dIndex(index.others))
+          : new SphericalCellGrid();
+      return { path, kind, space, head: encodeKeyU8(at), placesOf: createGeoValueExtractor(path) };
     });
     const prefix = fields[0]?.prefix ?? [];
     this.#groups = new IndexPrefixFieldGrouper(prefix);
@@ -109,7 +111,7 @@ export class GeoKeyExtractor {
 
 function areaOf(shape: BsonDocument): QueryArea | undefined {
   if (!isNearCondition(shape)) return parseGeoCondition(shape).area;
-  const { origin, most } = parseNear(shape);
+  const { origin, most } = parseNearCondition(shape);
   if (!Number.isFinite(most)) return undefined;
   if (origin.kind === "plane") return boxAround(origin.center, most);
   return { kind: "cap", center: origin.center, radius: most / origin.unit };
@@ -141,17 +143,17 @@ export function cellKeyRange(cell: CellId): RowRange {
 
 /** Returns the key range of a cell and all its descendants. */
 export function cellSubtreeRange(cell: CellId): RowRange {
-  const { cellid } = loadS2();
+  const { cellid } = loadS2GeometryLibrary();
   return { start: cellKey(cellid.rangeMin(cell)), end: cellKey(cellid.rangeMax(cell) + 1n) };
 }
 
 export function isLeafCell(cell: CellId): boolean {
-  return loadS2().cellid.level(cell) === LEAF_LEVEL;
+  return loadS2GeometryLibrary().cellid.level(cell) === LEAF_LEVEL;
 }
 
 /** Returns the merged key ranges of these cells, their descendants and their ancestors. */
-function overlappingRanges(cells: readonly CellId[], space: CellSpace): readonly RowRange[] {
-  const { cellid } = loadS2();
+function overlappingRanges(cells: readonly CellId[], space: GeoCellGrid): readonly RowRange[] {
+  const { cellid } = loadS2GeometryLibrary();
   // If there is a single root cell, always include it, because it also indexes the geometries that
   // lie in no cell.
   const larger = new Set(space.roots.length === 1 ? space.roots : []);

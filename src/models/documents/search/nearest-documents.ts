@@ -11,7 +11,7 @@ import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
 import type { CellId, DistanceBounds } from "../../../mql/filter/geo/cell-space.ts";
 import type { NearCondition } from "../../../mql/filter/geo/near-distance.ts";
-import { loadS2 } from "../../../mql/filter/search-packages.ts";
+import { loadS2GeometryLibrary } from "../../../mql/filter/search-packages.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -89,7 +89,7 @@ class NearReader {
   }
 
   *#open(head: Key, cell: CellId): Steps<never> {
-    const { cellid } = loadS2();
+    const { cellid } = loadS2GeometryLibrary();
     const read = ({ start, end }: RowRange, limit?: number): Iterable<Row> => {
       return this.#scan.view.range(head + start, head + end, limit ? { limit } : {});
     };

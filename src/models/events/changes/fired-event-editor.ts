@@ -19,7 +19,7 @@ import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { putCheckpoint } from "../topics/partition-checkpoint.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { GroupPartitionState } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 import { readScheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
@@ -143,7 +143,7 @@ export class FiredEventEditor {
     });
     const offsets = Float64Array.from(changes.keys()).sort();
     for (let i = 0; i < offsets.length;) i = this.#emptyBlock(partition, offsets, i);
-    putCheckpoint(this.#tx, partition);
+    putPartitionCheckpoint(this.#tx, partition);
   }
 
   /**

@@ -17,7 +17,7 @@ import { editAndStoreBlock } from "../topics/edited-block.ts";
 import { appendFiredLog } from "../topics/fired.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { putCheckpoint } from "../topics/partition-checkpoint.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import type { HistoryRecorder } from "../topics/note.ts";
@@ -169,7 +169,7 @@ export class PendingEventEditor {
       partition.cancelled += offsets.length;
       this.#reportCancelled(edits);
     } else this.#move(partition, spansOfOffsets(offsets, change.due), change);
-    putCheckpoint(tx, partition);
+    putPartitionCheckpoint(tx, partition);
   }
 
   /** Rewrites the affected entries of the due index without the changed events. */

@@ -11,9 +11,9 @@ import { TopicCatalog } from "../topics/catalog.ts";
 import { DedupIndexMaintainer } from "./dedup-maintenance.ts";
 import { TABLE_ENTRIES_MAX } from "./dedup-table.ts";
 import { EventList } from "../messages/event-list.ts";
-import { loadPartition } from "../topics/partition-checkpoint.ts";
+import { restorePartitionCounters } from "../topics/partition-checkpoint.ts";
 import { Publisher } from "../publish/publish.ts";
-import { dedupCoverageKey, partitionKey } from "../topics/rows.ts";
+import { dedupIndexedOffsetKey, partitionRowKey } from "../topics/rows.ts";
 import type { TopicSettings } from "../topics/topic.ts";
 
 const hour = 3_600_000;
@@ -75,7 +75,7 @@ class Database {
   #load(): void {
     this.catalog.load(this.shard.tip);
     for (const topic of this.catalog.topics()) {
-      for (const partition of topic.partitions) loadPartition(this.shard.tip, partition);
+      for (const partition of topic.partitions) restorePartitionCounters(this.shard.tip, partition);
     }
   }
 
@@ -121,7 +121,7 @@ class Database {
   }
 
   get reach(): number {
-    const value = this.shard.tip.get(dedupCoverageKey(1, 0));
+    const value = this.shard.tip.get(dedupIndexedOffsetKey(1, 0));
     return value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
   }
 
@@ -173,7 +173,7 @@ test("DedupIndexMaintainer.published() flushes ids before too many uncovered byt
   assert.equal(database.keeper.index.segments, 1);
   assert.ok(database.reach > 0);
   const figures = database.figures;
-  assert.ok(database.shard.tip.get(partitionKey(1, 0)), "checkpoint");
+  assert.ok(database.shard.tip.get(partitionRowKey(1, 0)), "checkpoint");
   await database.kill();
   database = await Database.open(log, clock);
   assert.deepEqual(database.figures, figures);

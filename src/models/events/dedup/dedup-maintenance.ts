@@ -23,9 +23,9 @@ import { eventCompletionStateOf } from "./known-id.ts";
 import type { LocatedEvent } from "./known-id.ts";
 import type { IdToRetain } from "./needed-ids.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { putCheckpoint } from "../topics/partition-checkpoint.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockKeyOffset, dedupCoverageKey } from "../topics/rows.ts";
+import { firstOffsetFromBlockKey, dedupIndexedOffsetKey } from "../topics/rows.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -208,22 +208,25 @@ export class DedupIndexMaintainer {
       for (const { partition, offset } of reach) {
         const { topic, number } = partition;
         if (this.#catalog.find(topic.ref) !== topic) continue;
-        const value = tx.reserve(dedupCoverageKey(topic.id, number), 6);
+        const value = tx.reserve(dedupIndexedOffsetKey(topic.id, number), 6);
         value.writeUIntLE(offset, 0, 6);
-        putCheckpoint(tx, partition);
+        putPartitionCheckpoint(tx, partition);
       }
     };
   }
 
   /** Adds the ids from those blocks of the partition that no segment covers yet. */
   #readBlocks(view: ReadView, topic: Topic, partition: Partition): void {
-    const value = view.get(dedupCoverageKey(topic.id, partition.number));
+    const value = view.get(dedupIndexedOffsetKey(topic.id, partition.number));
     const from = value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
     const { blocksPrefix, blocksEnd } = partition;
     let isRead = false;
     for (const [key, row] of view.range(blocksPrefix + encodeKeyU48(from), blocksEnd)) {
       this.#unflushedBytes += row.length;
-      this.#addBlock(view, topic, { partition, block: new EventBlock(row, blockKeyOffset(key)) });
+      this.#addBlock(view, topic, {
+        partition,
+        block: new EventBlock(row, firstOffsetFromBlockKey(key)),
+      });
       isRead = true;
     }
     // Add the partition only after the loop, so that a table that fills up in the loop does not

@@ -6,7 +6,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { SegmentCursor } from "../../segments/merged-cursors.ts";
 import { MergedCursors } from "../../segments/merged-cursors.ts";
-import { segmentsToMerge } from "../../segments/segments-to-merge.ts";
+import { selectSegmentsToMerge } from "../../segments/segments-to-merge.ts";
 import type { DedupEntrySource } from "./dedup-segment-writer.ts";
 import type { DedupSegment } from "./dedup-segment.ts";
 import { DEDUP_ENTRIES_PER_PAGE, readDedupPage } from "./dedup-segment.ts";
@@ -25,7 +25,7 @@ const ENTRIES_MAX = 16 * 1024 * 1024;
 /** Returns the segments to merge next, or an empty array if too few have a similar size. */
 export function dedupSegmentsToMerge(segments: readonly DedupSegment[]): readonly DedupSegment[] {
   const mergeable = segments.filter(({ entries }) => entries < ENTRIES_MAX);
-  return segmentsToMerge(mergeable, SEGMENTS_MERGED, ({ entries }) => {
+  return selectSegmentsToMerge(mergeable, SEGMENTS_MERGED, ({ entries }) => {
     return Math.max(entries, ENTRIES_MIN);
   });
 }

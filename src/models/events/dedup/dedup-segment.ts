@@ -30,7 +30,7 @@ import {
   dedupPagesPrefix,
   dedupSegmentKey,
   dedupSegmentPrefix,
-  prefixEnd,
+  prefixUpperBound,
 } from "../topics/rows.ts";
 
 /**
@@ -169,7 +169,7 @@ function readWords(view: ReadView, key: Key, count: number): Uint32Array {
 /** Loads the summaries of all complete segments, ordered by segment id. */
 export function loadDedupSegments(view: ReadView): DedupSegment[] {
   const segments: DedupSegment[] = [];
-  for (const [key, row] of view.range(dedupSegmentPrefix, prefixEnd(dedupSegmentPrefix))) {
+  for (const [key, row] of view.range(dedupSegmentPrefix, prefixUpperBound(dedupSegmentPrefix))) {
     const meta = readMeta(readKeyU32(key, dedupSegmentPrefix.length), row);
     segments.push(new DedupSegment(meta, readSummary(view, meta)));
   }
@@ -214,5 +214,5 @@ export function deleteDedupSegment(tx: Transaction, id: number): void {
 }
 
 export function deleteDedupPages(tx: Transaction, id: number): void {
-  tx.deleteRange(dedupPagesPrefix(id), prefixEnd(dedupPagesPrefix(id)));
+  tx.deleteRange(dedupPagesPrefix(id), prefixUpperBound(dedupPagesPrefix(id)));
 }

@@ -5,7 +5,7 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
 import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import { DedupIndex } from "./dedup.ts";
-import { dedupCoverageKey } from "../topics/rows.ts";
+import { dedupIndexedOffsetKey } from "../topics/rows.ts";
 
 /** The hashes have few distinct values, so that different ids often collide. */
 const HASHES = 300;
@@ -25,7 +25,7 @@ class Topic {
   #open(): DedupIndex {
     return new DedupIndex(() => {
       const reach = Buffer.from(String(this.#addedUntil));
-      return (tx) => tx.put(dedupCoverageKey(0, 0), reach);
+      return (tx) => tx.put(dedupIndexedOffsetKey(0, 0), reach);
     });
   }
 
@@ -99,7 +99,7 @@ class Topic {
     this.store.rollBack();
     this.index = this.#open();
     this.index.load(this.store);
-    this.#addedUntil = Number(this.store.get(dedupCoverageKey(0, 0)) ?? 0);
+    this.#addedUntil = Number(this.store.get(dedupIndexedOffsetKey(0, 0)) ?? 0);
     for (; this.#addedUntil < this.log.length; this.#addedUntil++) {
       const id = this.log[this.#addedUntil];
       if (id !== undefined) this.index.add(...hashesOf(id), 0, this.#addedUntil);

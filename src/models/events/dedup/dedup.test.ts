@@ -5,7 +5,7 @@ import { shardTimeMs } from "../../../base/ids.ts";
 import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import { PROBE_DISTANCE_MAX } from "./dedup-table.ts";
 import { DedupIndex } from "./dedup.ts";
-import { dedupPageKey, dedupCoverageKey } from "../topics/rows.ts";
+import { dedupPageKey, dedupIndexedOffsetKey } from "../topics/rows.ts";
 
 /** An index whose ids are numbers: id i is the event at offset i of partition i % 5. */
 class Ids {
@@ -16,7 +16,7 @@ class Ids {
   #open(): DedupIndex {
     return new DedupIndex(() => {
       const reach = Buffer.from(String(this.added));
-      return (tx) => tx.put(dedupCoverageKey(0, 0), reach);
+      return (tx) => tx.put(dedupIndexedOffsetKey(0, 0), reach);
     });
   }
 
@@ -42,7 +42,7 @@ class Ids {
 
   /** Returns the stored offset up to which all ids are in segments. */
   get reach(): number {
-    return Number(this.store.get(dedupCoverageKey(0, 0)) ?? 0);
+    return Number(this.store.get(dedupIndexedOffsetKey(0, 0)) ?? 0);
   }
 
   work(): void {

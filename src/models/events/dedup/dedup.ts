@@ -30,7 +30,7 @@ import type { DedupSegment } from "./dedup-segment.ts";
 import { deleteDedupSegment, loadDedupSegments } from "./dedup-segment.ts";
 import type { DedupCandidateVisitor } from "./dedup-table.ts";
 import { DedupTable } from "./dedup-table.ts";
-import { dedupPagesPrefix, prefixEnd } from "../topics/rows.ts";
+import { dedupPagesPrefix, prefixUpperBound } from "../topics/rows.ts";
 
 /** Stores, for each partition, the offset below which all ids are in segments. */
 export type DedupCheckpointWriter = (tx: Transaction) => void;
@@ -335,9 +335,9 @@ export class DedupIndex {
     let start = dedupPagesPrefix(0);
     for (const id of this.#ids()) {
       deleteIfAny(tx, start, dedupPagesPrefix(id));
-      start = prefixEnd(dedupPagesPrefix(id));
+      start = prefixUpperBound(dedupPagesPrefix(id));
     }
-    deleteIfAny(tx, start, prefixEnd(dedupPagesPrefix(SEGMENT_ID_MAX)));
+    deleteIfAny(tx, start, prefixUpperBound(dedupPagesPrefix(SEGMENT_ID_MAX)));
     tx.onApplied(() => {
       this.#hasStrayPages = false;
     });

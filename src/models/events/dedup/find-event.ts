@@ -10,7 +10,7 @@ import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
 import { findBlock, findStoredEvent } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockKeyOffset } from "../topics/rows.ts";
+import { firstOffsetFromBlockKey } from "../topics/rows.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { Topic } from "../topics/topic.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
@@ -113,7 +113,7 @@ export function endOffsetOfBlocksOlderThan(
 function blockUpTo(view: ReadView, partition: Partition, offset: number): EventBlock | undefined {
   const end = partition.blocksPrefix + encodeKeyU48(offset + 1);
   for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true, limit: 1 })) {
-    return new EventBlock(row, blockKeyOffset(key));
+    return new EventBlock(row, firstOffsetFromBlockKey(key));
   }
   return undefined;
 }

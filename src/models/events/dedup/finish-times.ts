@@ -19,10 +19,10 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import type { Partition } from "../topics/partition.ts";
 import {
-  consumedUntilKey,
-  finishTimesPrefix,
-  prefixEnd,
-  readTrailingKeyOffset,
+  consumedWatermarkKey,
+  eventFinishTimesPrefix,
+  prefixUpperBound,
+  eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 
 export const DEDUP_GRACE_MS_MAX = 600_000;
@@ -65,7 +65,7 @@ export function lastFinishTime(
 ): number {
   let last = 0;
   for (const [key, row] of view.range(rowKey(partition, offset), keyAt(partition, end))) {
-    const first = readTrailingKeyOffset(key);
+    const first = eventOffsetFromKeySuffix(key);
     const from = Math.max(0, offset - first);
     last = Math.max(last, ...timesOf(row).slice(from, end - first));
   }
@@ -74,7 +74,7 @@ export function lastFinishTime(
 
 /** Returns the due time up to which private subscriptions have consumed the partition, or 0. */
 export function readConsumedDueTime(view: ReadView, { topic, number }: Partition): number {
-  const value = view.get(consumedUntilKey(topic.id, number));
+  const value = view.get(consumedWatermarkKey(topic.id, number));
   return value === undefined ? 0 : (timesOf(value)[0] as number);
 }
 
@@ -94,13 +94,13 @@ export function expireFinishTimes(
   partition: Partition,
   { from, until }: { readonly from: number; readonly until: number },
 ): FinishTimeExpiryResult {
-  const end = prefixEnd(finishTimesPrefix(partition.topic.id, partition.number));
+  const end = prefixUpperBound(eventFinishTimesPrefix(partition.topic.id, partition.number));
   const rows = [...tx.range(keyAt(partition, from), end, { limit: OPERATION_ROWS })];
   const expired = rows.filter(([, row]) => Math.max(...timesOf(row)) <= until);
   for (const [key] of expired) tx.delete(key);
   const last = rows[OPERATION_ROWS - 1];
   const next =
-    last === undefined ? undefined : readTrailingKeyOffset(last[0]) + FINISH_TIMES_PER_ROW;
+    last === undefined ? undefined : eventOffsetFromKeySuffix(last[0]) + FINISH_TIMES_PER_ROW;
   return { next, hasKept: expired.length < rows.length };
 }
 
@@ -110,7 +110,7 @@ function recordConsumed(tx: Transaction, partition: Partition, due: number): voi
   // Store the due time plus dedupGraceMs(), so that the row is rewritten only once in that period.
   const value = Buffer.alloc(TIME_BYTES);
   value.writeUIntLE(due + dedupGraceMs(partition), 0, TIME_BYTES);
-  putWithReserve(tx, consumedUntilKey(partition.topic.id, partition.number), value);
+  putWithReserve(tx, consumedWatermarkKey(partition.topic.id, partition.number), value);
 }
 
 /** Writes a row using the disk reserve, because acknowledgements must succeed on a full disk. */
@@ -125,7 +125,7 @@ function rowKey(partition: Partition, offset: number): Key {
 }
 
 function keyAt({ topic, number }: Partition, offset: number): Key {
-  return finishTimesPrefix(topic.id, number) + encodeKeyU48(offset);
+  return eventFinishTimesPrefix(topic.id, number) + encodeKeyU48(offset);
 }
 
 function timesOf(row: Uint8Array): number[] {

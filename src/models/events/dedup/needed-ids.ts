@@ -21,12 +21,12 @@ import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import {
-  blockKeyOffset,
-  failedRowsPrefix,
-  finishTimesPrefix,
-  GROUP_PREFIX_LENGTH,
-  prefixEnd,
-  readTrailingKeyOffset,
+  firstOffsetFromBlockKey,
+  failedEventRowsPrefix,
+  eventFinishTimesPrefix,
+  GROUP_KEY_PREFIX_BYTES,
+  prefixUpperBound,
+  eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import { endOffsetOfBlocksOlderThan } from "./find-event.ts";
 import { readConsumedDueTime, dedupGraceMs, FINISH_TIMES_PER_ROW } from "./finish-times.ts";
@@ -82,14 +82,14 @@ export function* scanFailedEventRows(
   partition: Partition,
 ): Generator<Row | undefined> {
   for (const kind of ["retries", "parked", "dead"] as const) {
-    const all = failedRowsPrefix(kind, partition.topic.id);
+    const all = failedEventRowsPrefix(kind, partition.topic.id);
     for (let start = all; ;) {
-      const [first] = view.range(start, prefixEnd(all), { limit: 1 });
+      const [first] = view.range(start, prefixUpperBound(all), { limit: 1 });
       if (first === undefined) break;
-      const group = first[0].slice(0, GROUP_PREFIX_LENGTH);
+      const group = first[0].slice(0, GROUP_KEY_PREFIX_BYTES);
       const own = group + encodeKeyU16(partition.number);
-      yield* inSteps(view, own, prefixEnd(own));
-      start = prefixEnd(group);
+      yield* inSteps(view, own, prefixUpperBound(own));
+      start = prefixUpperBound(group);
     }
   }
 }
@@ -103,11 +103,11 @@ function* neededOffsets(
     yield row && decodeDueSpan(row);
   }
   for (const row of scanFailedEventRows(view, partition)) {
-    yield row && { offset: readTrailingKeyOffset(row[0]), count: 1 };
+    yield row && { offset: eventOffsetFromKeySuffix(row[0]), count: 1 };
   }
-  const times = finishTimesPrefix(partition.topic.id, partition.number);
+  const times = eventFinishTimesPrefix(partition.topic.id, partition.number);
   for (const row of inSteps(view, times, times + encodeKeyU48(end))) {
-    yield row && { offset: readTrailingKeyOffset(row[0]), count: FINISH_TIMES_PER_ROW };
+    yield row && { offset: eventOffsetFromKeySuffix(row[0]), count: FINISH_TIMES_PER_ROW };
   }
   // An event that was due at this time or later is remembered even if it was finished immediately.
   const dueSince = now - partition.topic.settings.dedupTtlMs - dedupGraceMs(partition) + 1;
@@ -152,7 +152,7 @@ function* dueInBlocks(
       yield undefined;
       continue;
     }
-    const block = new EventBlock(row[1], blockKeyOffset(row[0]));
+    const block = new EventBlock(row[1], firstOffsetFromBlockKey(row[0]));
     for (let k = 0; k < block.count; k++) {
       if (!block.isRemoved(k) || block.due(k) < dueSince) continue;
       yield { offset: block.firstOffset + k, count: 1 };

@@ -17,10 +17,10 @@ import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { encodePosition } from "../topics/position.ts";
+import { encodeGroupPosition } from "../topics/position.ts";
 import { readRetryRow } from "../groups/retry-queue.ts";
 import { encodeFailedEvent, STACK_TRACE_BYTES_MAX } from "../groups/retry.ts";
-import { rateWindowsPrefix } from "../topics/rows.ts";
+import { rateLimitWindowsPrefix } from "../topics/rows.ts";
 import type { GroupEventRange } from "../groups/event-range-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
 import { recordFinishTime } from "../dedup/finish-times.ts";
@@ -242,12 +242,12 @@ export class DeliveryOutcomeWriter {
     for (const settlement of batch) this.#storeOne(tx, settlement, touched);
     for (const at of touched) {
       if (at.ephemeral) continue;
-      const position = encodePosition(at.position());
+      const position = encodeGroupPosition(at.position());
       tx.put(at.key, position);
       tx.useReserve(at.key.length + position.length + LIMIT_BYTES);
     }
     for (const { group } of new Set(batch.map(({ delivery }) => delivery))) {
-      group.limiter?.store(tx, rateWindowsPrefix(group.topic.id, group.id));
+      group.limiter?.store(tx, rateLimitWindowsPrefix(group.topic.id, group.id));
     }
   }
 

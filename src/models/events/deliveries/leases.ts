@@ -18,7 +18,7 @@ import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { isSingleEventDelivery, putLease, readLease } from "./lease-row.ts";
 import { dequeueWaitingEvent } from "./delivery-lookup.ts";
-import { leasesPrefix, prefixEnd, readLeaseKey } from "../topics/rows.ts";
+import { leasesPrefix, prefixUpperBound, readLeaseKey } from "../topics/rows.ts";
 
 const LEASE_AFTER_MS = 100;
 /** The time that a disconnected consumer has to reconnect before its events fail. */
@@ -75,7 +75,7 @@ export class LeaseStore {
   load(view: ReadView, group: Group): void {
     const prefix = leasesPrefix(group.topic.id, group.id);
     const stale: Key[] = [];
-    for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
+    for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
       const { partition, offset } = readLeaseKey(key);
       const lease = readLease(value);
       if (lease.kind === "cancelled") {

@@ -14,7 +14,7 @@
 import type { Shard } from "../../../shard/shard.ts";
 import { effectivePerKeyLimits } from "../groups/group-limits.ts";
 import type { Delivery, Group, GroupMember } from "../groups/group.ts";
-import { rateWindowsPrefix } from "../topics/rows.ts";
+import { rateLimitWindowsPrefix } from "../topics/rows.ts";
 import { isSingleEventDelivery, putLease } from "./lease-row.ts";
 
 /** The methods of `Dispatcher` that storeDeliveryStarts() uses. */
@@ -56,7 +56,7 @@ export async function storeDeliveryStarts(
       // Use the disk reserve: deliveries must continue on a full disk, because finishing events is
       // what frees space.
       tx.useReserve();
-      group.limiter?.store(tx, rateWindowsPrefix(group.topic.id, group.id));
+      group.limiter?.store(tx, rateLimitWindowsPrefix(group.topic.id, group.id));
       for (const each of group.heldBack) if (needsLease(each)) putLease(tx, each, "sent");
     });
     await shard.tipDurable();
@@ -96,7 +96,7 @@ export function storeRateLimitRefunds(shard: Shard, groups: Iterable<Group>): vo
     try {
       shard.run((tx) => {
         tx.useReserve();
-        limiter.store(tx, rateWindowsPrefix(topic.id, id));
+        limiter.store(tx, rateLimitWindowsPrefix(topic.id, id));
       });
     } catch {
       // Ignore the error: the shard is rejecting writes. Unsent deliveries then still count toward

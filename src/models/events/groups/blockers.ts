@@ -5,7 +5,11 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { readEventTag } from "../messages/read-event-tag.ts";
-import { deadLetterKeyToBlockerKey, blockersPrefix, prefixEnd } from "../topics/rows.ts";
+import {
+  deadLetterKeyToBlockerKey,
+  blockingDeadLettersPrefix,
+  prefixUpperBound,
+} from "../topics/rows.ts";
 import { keyTagIfDeadLettersBlock } from "./group-limits.ts";
 import type { Group } from "./group.ts";
 
@@ -29,7 +33,7 @@ export function unblockKeyOfDeadLetter(tx: Transaction, group: Group, letterRow:
 }
 
 export function unblockAllKeysOfGroup(tx: Transaction, group: Group): void {
-  const prefix = blockersPrefix(group.topic.id, group.id);
-  tx.deleteRange(prefix, prefixEnd(prefix));
+  const prefix = blockingDeadLettersPrefix(group.topic.id, group.id);
+  tx.deleteRange(prefix, prefixUpperBound(prefix));
   tx.onApplied(() => group.order?.invalidate());
 }

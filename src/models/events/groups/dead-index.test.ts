@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { deadLetterIndexPrefix, groupKey, encodeJsonRowValue, prefixEnd } from "../topics/rows.ts";
+import {
+  deadLetterIndexPrefix,
+  groupRowKey,
+  encodeJsonRowValue,
+  prefixUpperBound,
+} from "../topics/rows.ts";
 import { decodeDeadLetterIndexEntry, deleteDeadLetter, putDeadLetter } from "./dead-index.ts";
 import { indexDeadLetters } from "./dead-indexer.ts";
 
@@ -13,7 +18,7 @@ async function withGroup() {
   });
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   const entries = () =>
-    Array.from(shard.tip.range(prefix, prefixEnd(prefix)), decodeDeadLetterIndexEntry);
+    Array.from(shard.tip.range(prefix, prefixUpperBound(prefix)), decodeDeadLetterIndexEntry);
   return { shard, model, clock, group, prefix, entries };
 }
 
@@ -47,9 +52,9 @@ test("indexDeadLetters() indexes the dead letters that an earlier version stored
   const { shard, model, clock, group, prefix, entries } = await withGroup();
   await shard.execute((tx) => {
     for (let offset = 0; offset < 1200; offset++) putDeadLetter(tx, group, letter(offset, 5));
-    tx.deleteRange(prefix, prefixEnd(prefix));
+    tx.deleteRange(prefix, prefixUpperBound(prefix));
     const row = { id: group.id, createdAt: 1, ephemeral: false };
-    tx.put(groupKey(group.topic.id, "g"), encodeJsonRowValue(row));
+    tx.put(groupRowKey(group.topic.id, "g"), encodeJsonRowValue(row));
   });
   model.rebuild(shard.tip);
   assert.equal(group.isIndexed, false);

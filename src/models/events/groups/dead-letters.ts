@@ -12,7 +12,12 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import type { Group } from "./group.ts";
 import type { FailedEvent } from "./retry.ts";
 import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
-import { deadLetterKey, deadLettersPrefix, prefixEnd, readDeadLetterKey } from "../topics/rows.ts";
+import {
+  deadLetterKey,
+  deadLettersPrefix,
+  prefixUpperBound,
+  readDeadLetterKey,
+} from "../topics/rows.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import { isNoResponseError } from "./unanswered.ts";
 import type { HistoryRecorder } from "../topics/note.ts";
@@ -61,7 +66,7 @@ export function readDeadLetters(
   let last: Key | undefined;
   for (const [key, value] of view.range(
     resumeKey > prefix ? resumeKey : prefix,
-    prefixEnd(prefix),
+    prefixUpperBound(prefix),
   )) {
     if (letters.length >= page.limit || bytes >= PART_BYTES || rows >= OPERATION_ROWS) {
       return { letters, next: last };
@@ -80,7 +85,7 @@ export function readDeadLetters(
 export function countDeadLetters(view: ReadView, topic: Topic, groupId: number): number {
   const prefix = deadLettersPrefix(topic.id, groupId);
   let count = 0;
-  for (const [key] of view.range(prefix, prefixEnd(prefix))) if (isHeld(topic, key)) count++;
+  for (const [key] of view.range(prefix, prefixUpperBound(prefix))) if (isHeld(topic, key)) count++;
   return count;
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GroupFixture } from "../../../../test/support/group-fixture.ts";
-import { decodePosition } from "../topics/position.ts";
+import { decodeGroupPosition } from "../topics/position.ts";
 
 const fromStart = { offsetMin: 0, dueMin: 0 };
 
@@ -19,7 +19,7 @@ test("GroupPartition.moveTo() reads a whole gap of any size", () => {
     group.fill();
   }
   group.settle([99], false);
-  assert.equal(decodePosition(group.stored).gaps[0]?.count, 9900);
+  assert.equal(decodeGroupPosition(group.stored).gaps[0]?.count, 9900);
   assert.deepEqual(group.drainFresh(), group.unsettled());
   assert.equal(group.unsettled().length, 9900);
 });

@@ -25,7 +25,7 @@ import type { StoredGroupPosition } from "../topics/position.ts";
 import { RetryQueue } from "./retry-queue.ts";
 import type { RetryRowRef } from "./retry-queue.ts";
 import { decodeFailedEvent } from "./retry.ts";
-import { deadLetterKey, positionKey } from "../topics/rows.ts";
+import { deadLetterKey, groupPositionKey } from "../topics/rows.ts";
 import type { CachedBlockOwner, GroupBlockCache } from "./group-block-cache.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { EventRangeList } from "./event-range-list.ts";
@@ -85,7 +85,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.partition = partition;
     this.#onWork = onWork;
     this.#blocks = blocks;
-    this.key = positionKey(topicId, group.id, partition.number);
+    this.key = groupPositionKey(topicId, group.id, partition.number);
     this.retries = new RetryQueue(topicId, group.id, partition.number);
     this.parked = new ParkedEventQueue(topicId, group.id, partition.number);
     this.retries.group = this.parked.group = group;

@@ -29,7 +29,7 @@ import type { GroupEventRange } from "./event-range-list.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { TrackedCrashMarker } from "./crash-marker.ts";
-import type { RowTally } from "../topics/row-tally.ts";
+import type { IncrementalRowAggregator } from "../topics/row-tally.ts";
 import type { DeadLetterCounts, DeadLetterIndexEntry } from "./dead-counts.ts";
 import type { PerKeyEventOrderIndex } from "./key-order.ts";
 import { PostponedKeyTracker } from "./postponed-keys.ts";
@@ -379,7 +379,7 @@ export class Group {
   /** Whether all dead letters are indexed by time of death. */
   isIndexed: boolean;
   /** The dead letter counts by error and due time. They are built when they are first requested. */
-  deadTally: RowTally<DeadLetterIndexEntry, DeadLetterCounts> | undefined;
+  deadTally: IncrementalRowAggregator<DeadLetterIndexEntry, DeadLetterCounts> | undefined;
   /** The number of attempts with each outcome since the database was opened. */
   readonly totals = { acknowledged: 0, failed: 0, died: 0 };
   /** The shard time of the last acknowledgement by any member. */

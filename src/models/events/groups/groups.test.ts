@@ -6,9 +6,9 @@ import { TopicCatalog } from "../topics/catalog.ts";
 import { appendFiredLog } from "../topics/fired.ts";
 import type { SeekTarget } from "./groups.ts";
 import { GroupRegistry, checkGroupName, checkSeekOffset } from "./groups.ts";
-import { decodePosition, encodePosition } from "../topics/position.ts";
+import { decodeGroupPosition, encodeGroupPosition } from "../topics/position.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
-import { deadLetterKey, groupKey, retriesPrefix, retryKey } from "../topics/rows.ts";
+import { deadLetterKey, groupRowKey, retriesPrefix, retryKey } from "../topics/rows.ts";
 
 const settings = {
   partitions: 2,
@@ -82,7 +82,10 @@ test("ensurePosition() creates a position at the target, and only once", () => {
     const at = ensure("g", target).partitions.get(0);
     assert.ok(at);
     assert.equal(ensure("g", "earliest").partitions.get(0), at);
-    assert.deepEqual(decodePosition(store.get(at.key) as Uint8Array), { ...start, ...position });
+    assert.deepEqual(decodeGroupPosition(store.get(at.key) as Uint8Array), {
+      ...start,
+      ...position,
+    });
     at.fill(store);
     const taken: number[] = [];
     for (let span = at.take(99); span; span = at.take(99)) {
@@ -128,10 +131,10 @@ test("clampPositions() clamps a position beyond the end, and leaves other positi
     const { store, groups, topic, partition, ensure } = newGroups();
     const at = ensure("g", "earliest").partitions.get(0);
     assert.ok(at);
-    store.run((tx) => tx.put(at.key, encodePosition(stored)));
+    store.run((tx) => tx.put(at.key, encodeGroupPosition(stored)));
     groups.load(store, topic);
     store.run((tx) => groups.clampPositions(tx, topic));
-    assert.deepEqual(decodePosition(store.get(at.key) as Uint8Array), expected);
+    assert.deepEqual(decodeGroupPosition(store.get(at.key) as Uint8Array), expected);
     assert.equal(at.isAhead, false);
     // Events published from now on are delivered, whatever their due time.
     store.run((tx) => appendFiredLog(tx, partition, { spans: [{ due: 12, offset: 8, count: 1 }] }));
@@ -172,7 +175,7 @@ test("remove() deletes the group's rows, and an undo restores the group", () => 
   assert.equal(partition.positions.size, 2);
   store.run((tx) => groups.remove(tx, group));
   const at = group.partitions.get(0);
-  for (const key of [letter, groupKey(topic.id, "g"), at?.key ?? ""]) {
+  for (const key of [letter, groupRowKey(topic.id, "g"), at?.key ?? ""]) {
     assert.equal(store.get(key), undefined);
   }
   assert.deepEqual([...partition.positions], [other.partitions.get(0)]);

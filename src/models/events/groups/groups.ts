@@ -13,27 +13,27 @@ import type { GroupRow } from "./group.ts";
 import { Group } from "./group.ts";
 import { GroupBlockCache } from "./group-block-cache.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
-import { decodePosition, encodePosition } from "../topics/position.ts";
+import { decodeGroupPosition, encodeGroupPosition } from "../topics/position.ts";
 import type { PartitionResumePosition } from "./resume-id.ts";
 import {
-  blockersPrefix,
+  blockingDeadLettersPrefix,
   deadLettersPrefix,
   deadLetterIndexPrefix,
-  groupKey,
-  groupKeyName,
+  groupRowKey,
+  nameFromGroupRowKey,
   groupsPrefix,
   encodeJsonRowValue,
   leasesPrefix,
   skippedEventsPrefix,
-  parkedPrefix,
-  positionKey,
-  positionsPrefix,
-  postponedKeysPrefix,
-  prefixEnd,
-  rateWindowsPrefix,
+  parkedEventsPrefix,
+  groupPositionKey,
+  groupPositionsPrefix,
+  postponedEventKeysPrefix,
+  prefixUpperBound,
+  rateLimitWindowsPrefix,
   decodeJsonRowValue,
   retriesPrefix,
-  webhookKey,
+  webhookRowKey,
 } from "../topics/rows.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -131,7 +131,7 @@ export class GroupRegistry {
     if (topic.isDivided && options.id === undefined) throw topicMovedError(topic.name);
     const id = options.id ?? this.#catalog.nextGroupId(tx);
     const row: GroupRow = { id, createdAt: tx.now, ephemeral, indexed: true };
-    tx.put(groupKey(topic.id, name), encodeJsonRowValue(row));
+    tx.put(groupRowKey(topic.id, name), encodeJsonRowValue(row));
     // Use the disk reserve: new groups must be possible on a full disk, because finishing events is
     // what frees space.
     tx.useReserve(GROUP_BYTES);
@@ -182,10 +182,16 @@ export class GroupRegistry {
     const { at, target } = move;
     const location = [at.topicId, at.groupId, at.partition.number] as const;
     group.postponedKeys.clear(tx);
-    const kinds = [retriesPrefix, parkedPrefix, leasesPrefix, skippedEventsPrefix, blockersPrefix];
+    const kinds = [
+      retriesPrefix,
+      parkedEventsPrefix,
+      leasesPrefix,
+      skippedEventsPrefix,
+      blockingDeadLettersPrefix,
+    ];
     for (const prefixOf of kinds) {
       const prefix = prefixOf(...location);
-      tx.deleteRange(prefix, prefixEnd(prefix));
+      tx.deleteRange(prefix, prefixUpperBound(prefix));
     }
     this.#store(tx, at, startPosition(tx, at.partition, target));
     this.setMoves(tx, group, group.moves + 1);
@@ -234,13 +240,13 @@ export class GroupRegistry {
     if (keyTagIfDeadLettersBlock(limits) !== keyTagIfDeadLettersBlock(before))
       unblockAllKeysOfGroup(tx, group);
     if (limits.perKey?.tag !== before.perKey?.tag) group.postponedKeys.clear(tx);
-    const rates = rateWindowsPrefix(group.topic.id, group.id);
+    const rates = rateLimitWindowsPrefix(group.topic.id, group.id);
     // Delete the stored start times of the rate limits that no longer apply. The whole group's row
     // has the key `rates`, and the per-key rows sort after it.
     if (limits.rate === undefined) tx.delete(rates);
     const { tag, rate } = limits.perKey ?? {};
     const keepsKeys = rate !== undefined && tag === before.perKey?.tag;
-    if (!keepsKeys) tx.deleteRange(`${rates}\0`, prefixEnd(rates));
+    if (!keepsKeys) tx.deleteRange(`${rates}\0`, prefixUpperBound(rates));
     this.#put(tx, group);
   }
 
@@ -249,8 +255,8 @@ export class GroupRegistry {
    * removed.
    */
   storeRates(tx: Transaction, group: Group): void {
-    if (tx.get(groupKey(group.topic.id, group.name)) === undefined) return;
-    group.limiter?.store(tx, rateWindowsPrefix(group.topic.id, group.id));
+    if (tx.get(groupRowKey(group.topic.id, group.name)) === undefined) return;
+    group.limiter?.store(tx, rateLimitWindowsPrefix(group.topic.id, group.id));
   }
 
   /** Records that all dead letters of the group are now indexed by time of death. */
@@ -267,7 +273,7 @@ export class GroupRegistry {
    */
   dropIndex(tx: Transaction, group: Group): void {
     const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
-    tx.deleteRange(prefix, prefixEnd(prefix));
+    tx.deleteRange(prefix, prefixUpperBound(prefix));
     group.isIndexed = group.deadLetters === 0;
     this.#put(tx, group);
   }
@@ -275,21 +281,21 @@ export class GroupRegistry {
   /** Removes the group with its positions, retries and dead letters. */
   remove(tx: Transaction, group: Group): void {
     const { topic, id } = group;
-    tx.delete(groupKey(topic.id, group.name));
-    tx.delete(webhookKey(topic.id, group.name));
+    tx.delete(groupRowKey(topic.id, group.name));
+    tx.delete(webhookRowKey(topic.id, group.name));
     for (const prefix of [
-      positionsPrefix(topic.id, id),
+      groupPositionsPrefix(topic.id, id),
       retriesPrefix(topic.id, id),
       deadLettersPrefix(topic.id, id),
       deadLetterIndexPrefix(topic.id, id),
       leasesPrefix(topic.id, id),
       skippedEventsPrefix(topic.id, id),
-      parkedPrefix(topic.id, id),
-      rateWindowsPrefix(topic.id, id),
-      blockersPrefix(topic.id, id),
-      postponedKeysPrefix(topic.id, id),
+      parkedEventsPrefix(topic.id, id),
+      rateLimitWindowsPrefix(topic.id, id),
+      blockingDeadLettersPrefix(topic.id, id),
+      postponedEventKeysPrefix(topic.id, id),
     ]) {
-      tx.deleteRange(prefix, prefixEnd(prefix));
+      tx.deleteRange(prefix, prefixUpperBound(prefix));
     }
     this.of(topic).delete(group.name);
     if (group.isLimited) tx.onApplied(() => this.#updateOrderedFlag(topic));
@@ -309,8 +315,8 @@ export class GroupRegistry {
     const known = new Map(groups);
     groups.clear();
     const prefix = groupsPrefix(topic.id);
-    for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
-      const name = groupKeyName(key);
+    for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
+      const name = nameFromGroupRowKey(key);
       const row = decodeJsonRowValue<GroupRow>(value);
       const before = known.get(name);
       const group = before?.id === row.id ? before : new Group(name, topic, row);
@@ -340,14 +346,14 @@ export class GroupRegistry {
   #loadPositions(view: ReadView, group: Group): void {
     const { topic } = group;
     for (const partition of topic.partitions) {
-      const value = view.get(positionKey(topic.id, group.id, partition.number));
+      const value = view.get(groupPositionKey(topic.id, group.id, partition.number));
       const known = group.partitions.get(partition.number);
       if (value === undefined) {
         if (known !== undefined) this.#removePosition(group, known);
         continue;
       }
       const at = known ?? this.#addPosition(group, partition);
-      at.moveTo(decodePosition(value), view);
+      at.moveTo(decodeGroupPosition(value), view);
     }
   }
 
@@ -370,11 +376,11 @@ export class GroupRegistry {
   }
 
   #put(tx: Transaction, group: Group): void {
-    tx.put(groupKey(group.topic.id, group.name), encodeJsonRowValue(rowOf(group)));
+    tx.put(groupRowKey(group.topic.id, group.name), encodeJsonRowValue(rowOf(group)));
   }
 
   #store(tx: Transaction, at: GroupPartition, position: StoredGroupPosition): void {
-    tx.put(at.key, encodePosition(position));
+    tx.put(at.key, encodeGroupPosition(position));
     at.moveTo(position, tx);
   }
 }

@@ -11,12 +11,12 @@ import type { Key } from "../../../base/key.ts";
 import { readKeyU16 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
-  blockersPrefix,
+  blockingDeadLettersPrefix,
   blockerKeyToDeadLetterKey,
-  GROUP_PREFIX_LENGTH,
-  parkedPrefix,
-  prefixEnd,
-  readTrailingKeyOffset,
+  GROUP_KEY_PREFIX_BYTES,
+  parkedEventsPrefix,
+  prefixUpperBound,
+  eventOffsetFromKeySuffix,
   retriesPrefix,
 } from "../topics/rows.ts";
 import type { GroupPartition } from "./group-partition.ts";
@@ -165,8 +165,8 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     if (value === undefined || this.#entries.has(row)) return;
     const { due, event } = decodeFailedEvent(value);
     const key = this.limiter.keyOf(event);
-    const partition = readKeyU16(row, GROUP_PREFIX_LENGTH);
-    const offset = readTrailingKeyOffset(row);
+    const partition = readKeyU16(row, GROUP_KEY_PREFIX_BYTES);
+    const offset = eventOffsetFromKeySuffix(row);
     const entry = { due, partition, offset, row, kind, key, isRemoved: false, isCandidate: false };
     this.#entries.set(row, entry);
     if (key === undefined) return;
@@ -179,13 +179,13 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
   #refresh(): void {
     if (!this.#isStale) return;
     const { topicId, groupId, shard } = this.#parts;
-    const rowsOf = (prefixOf: typeof blockersPrefix) => {
+    const rowsOf = (prefixOf: typeof blockingDeadLettersPrefix) => {
       const prefix = prefixOf(topicId, groupId);
-      return shard.tip.range(prefix, prefixEnd(prefix));
+      return shard.tip.range(prefix, prefixUpperBound(prefix));
     };
     for (const [row, value] of rowsOf(retriesPrefix)) this.#add(row, "retry", value);
-    for (const [row, value] of rowsOf(parkedPrefix)) this.#add(row, "parked", value);
-    for (const [blocker] of rowsOf(blockersPrefix)) {
+    for (const [row, value] of rowsOf(parkedEventsPrefix)) this.#add(row, "parked", value);
+    for (const [blocker] of rowsOf(blockingDeadLettersPrefix)) {
       const row = blockerKeyToDeadLetterKey(blocker);
       this.#add(row, "dead", shard.tip.get(row));
     }

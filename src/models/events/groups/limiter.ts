@@ -13,7 +13,7 @@ import { ConcurrencyAndRateLimiter, isRateLimitUsagePersisted } from "./start-li
 import { effectivePerKeyLimits } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { ClockReading } from "./rate-window.ts";
-import { prefixEnd } from "../topics/rows.ts";
+import { prefixUpperBound } from "../topics/rows.ts";
 import { readEventTag } from "../messages/read-event-tag.ts";
 
 /** The minimum number of per-key limiters at which the idle ones are discarded. */
@@ -202,7 +202,7 @@ export class GroupDeliveryLimiter {
       if (rate === undefined || isRateLimitUsagePersisted(rate)) continue;
       this.#closedUntil = Math.max(this.#closedUntil, time.now + rate.perMs);
     }
-    for (const [row, value] of view.range(prefix, prefixEnd(prefix))) {
+    for (const [row, value] of view.range(prefix, prefixUpperBound(prefix))) {
       const isWhole = row.length === prefix.length;
       const gate = isWhole
         ? this.#groupLimiter

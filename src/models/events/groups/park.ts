@@ -7,7 +7,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { Group, DequeuedRetry, DequeuedEventRange } from "./group.ts";
-import { encodePosition } from "../topics/position.ts";
+import { encodeGroupPosition } from "../topics/position.ts";
 import { readRetryRow } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 import { encodeFailedEvent } from "./retry.ts";
@@ -42,7 +42,7 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
         parkOne(tx, group, { at, offset: retry.offset, waiting });
       }
       for (const at of touched) {
-        if (!at.ephemeral) tx.put(at.key, encodePosition(at.position()));
+        if (!at.ephemeral) tx.put(at.key, encodeGroupPosition(at.position()));
       }
     });
   } catch (error) {

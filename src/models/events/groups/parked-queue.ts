@@ -9,7 +9,7 @@ import { encodeKeyText, encodeKeyU48, readKeyText, readKeyU48 } from "../../../b
 import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
 import type { RetryRowRef, RetryOrParkedQueue } from "./retry-queue.ts";
-import { parkedPrefix, prefixEnd } from "../topics/rows.ts";
+import { parkedEventsPrefix, prefixUpperBound } from "../topics/rows.ts";
 import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
 export class ParkedEventQueue implements RetryOrParkedQueue {
@@ -29,8 +29,8 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   readonly #readySet = new Set<string>();
 
   constructor(topicId: number, groupId: number, partition: number) {
-    this.#prefix = parkedPrefix(topicId, groupId, partition);
-    this.#end = prefixEnd(this.#prefix);
+    this.#prefix = parkedEventsPrefix(topicId, groupId, partition);
+    this.#end = prefixUpperBound(this.#prefix);
   }
 
   /** The number of parked events that are not currently delivered. */
@@ -89,7 +89,7 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   take(view: ReadView, key: string): RetryRowRef | undefined {
     if (!this.#waiting.has(key)) return undefined;
     const prefix = this.#prefix + encodeKeyText(key);
-    for (const [row] of view.range(prefix, prefixEnd(prefix))) {
+    for (const [row] of view.range(prefix, prefixUpperBound(prefix))) {
       if (!this.#inFlight.has(row)) return this.takeRow(row);
     }
     return undefined;

@@ -9,8 +9,8 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
   encodeJsonRowValue,
-  postponedKeysPrefix,
-  prefixEnd,
+  postponedEventKeysPrefix,
+  prefixUpperBound,
   decodeJsonRowValue,
 } from "../topics/rows.ts";
 
@@ -23,12 +23,12 @@ export class PostponedKeyTracker {
   #sweepAt = SWEEP_ROWS_MIN;
 
   constructor(topicId: number, groupId: number) {
-    this.#prefix = postponedKeysPrefix(topicId, groupId);
+    this.#prefix = postponedEventKeysPrefix(topicId, groupId);
   }
 
   load(view: ReadView): void {
     this.#times.clear();
-    for (const [row, value] of view.range(this.#prefix, prefixEnd(this.#prefix))) {
+    for (const [row, value] of view.range(this.#prefix, prefixUpperBound(this.#prefix))) {
       this.#times.set(
         readKeyText(row, this.#prefix.length).text,
         decodeJsonRowValue<number>(value),
@@ -51,7 +51,7 @@ export class PostponedKeyTracker {
 
   clear(tx: Transaction): void {
     if (this.#times.size === 0) return;
-    tx.deleteRange(this.#prefix, prefixEnd(this.#prefix));
+    tx.deleteRange(this.#prefix, prefixUpperBound(this.#prefix));
     tx.onApplied(() => this.#times.clear());
   }
 

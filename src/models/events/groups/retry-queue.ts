@@ -7,7 +7,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
-import { prefixEnd, readRetryKey, retriesPrefix, retryKey } from "../topics/rows.ts";
+import { prefixUpperBound, readRetryKey, retriesPrefix, retryKey } from "../topics/rows.ts";
 import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
 /**
@@ -72,7 +72,7 @@ export class RetryQueue implements RetryOrParkedQueue {
 
   constructor(topicId: number, groupId: number, partition: number) {
     this.#prefix = retriesPrefix(topicId, groupId, partition);
-    this.#end = prefixEnd(this.#prefix);
+    this.#end = prefixUpperBound(this.#prefix);
     this.#read = this.#prefix;
   }
 

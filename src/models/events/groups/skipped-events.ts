@@ -7,7 +7,7 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { skippedEventsPrefix, prefixEnd, readSkippedEventOffset } from "../topics/rows.ts";
+import { skippedEventsPrefix, prefixUpperBound, readSkippedEventOffset } from "../topics/rows.ts";
 
 const nothing = Buffer.alloc(1);
 
@@ -22,7 +22,7 @@ export class EventOffsetsToSkip {
   /** Reloads the offsets from the stored rows. */
   reset(view: ReadView): void {
     this.#offsets.clear();
-    for (const [key] of view.range(this.#prefix, prefixEnd(this.#prefix))) {
+    for (const [key] of view.range(this.#prefix, prefixUpperBound(this.#prefix))) {
       this.#offsets.add(readSkippedEventOffset(key));
     }
   }

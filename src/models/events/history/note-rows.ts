@@ -13,7 +13,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import {
   encodeJsonRowValue,
   topicHistoryNotesPrefix,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
 } from "../topics/rows.ts";
 import type { EventHistoryEntry, TimedEventHistoryEntry } from "../topics/note.ts";
@@ -73,7 +73,7 @@ export class EventHistoryStore {
     for (const begunAt of generationsOf(view, topic).toReversed()) {
       const prefix = topicHistoryNotesPrefix(topic.id) + encodeKeyU48(begunAt) + encodeKeyText(id);
       const newest = { reverse: true, limit: limit - notes.length };
-      for (const [key, value] of view.range(prefix, prefixEnd(prefix), newest)) {
+      for (const [key, value] of view.range(prefix, prefixUpperBound(prefix), newest)) {
         notes.push({
           time: readKeyU48(key, prefix.length),
           ...decodeJsonRowValue<EventHistoryEntry>(value),
@@ -129,6 +129,6 @@ function generationsOf(view: ReadView, topic: TopicIdentity): number[] {
 
 function generationFrom(view: ReadView, topic: TopicIdentity, time: number): number | undefined {
   const prefix = topicHistoryNotesPrefix(topic.id);
-  const [row] = view.range(prefix + encodeKeyU48(time), prefixEnd(prefix), { limit: 1 });
+  const [row] = view.range(prefix + encodeKeyU48(time), prefixUpperBound(prefix), { limit: 1 });
   return row && readKeyU48(row[0], prefix.length);
 }

@@ -8,7 +8,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { findBlock } from "../topics/lookup.ts";
-import type { Partition, PartitionTopic } from "../topics/partition.ts";
+import type { Partition, TopicInfoForPartition } from "../topics/partition.ts";
 import type { TimedEventHistoryEntry } from "../topics/note.ts";
 
 /** The maximum number of notices per second for one topic. */
@@ -40,19 +40,19 @@ interface WatchedTopic {
 export class TopicWatcherRegistry {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #topics = new Map<PartitionTopic, WatchedTopic>();
+  readonly #topics = new Map<TopicInfoForPartition, WatchedTopic>();
 
   constructor(shard: Shard, clock: Clock) {
     this.#shard = shard;
     this.#clock = clock;
   }
 
-  has(topic: PartitionTopic): boolean {
+  has(topic: TopicInfoForPartition): boolean {
     return this.#topics.has(topic);
   }
 
   /** Adds a watcher, and returns a function that removes it. */
-  add(topic: PartitionTopic, watcher: EventWatcher): () => void {
+  add(topic: TopicInfoForPartition, watcher: EventWatcher): () => void {
     const fresh = { watchers: new Set<EventWatcher>(), secondFrom: 0, told: 0, skipped: 0 };
     const watched = this.#topics.get(topic) ?? fresh;
     this.#topics.set(topic, watched);
@@ -65,7 +65,7 @@ export class TopicWatcherRegistry {
   }
 
   /** Ends the watchers of a topic, or of all topics if none is given. */
-  end(topic?: PartitionTopic): void {
+  end(topic?: TopicInfoForPartition): void {
     for (const [each, { watchers }] of this.#topics) {
       if (topic !== undefined && each !== topic) continue;
       this.#topics.delete(each);
@@ -75,7 +75,7 @@ export class TopicWatcherRegistry {
     }
   }
 
-  notify(topic: PartitionTopic, notice: EventActivityNotice): void {
+  notify(topic: TopicInfoForPartition, notice: EventActivityNotice): void {
     const watched = this.#topics.get(topic);
     if (watched !== undefined && this.#consumeNoticeBudget(watched, 1) === 1) send(watched, notice);
   }

@@ -7,7 +7,7 @@ import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { sampleRetryAndParkedDueTimes } from "./failed-rows.ts";
-import { dueKeyTime } from "../topics/rows.ts";
+import { timeFromDueIndexKey } from "../topics/rows.ts";
 
 /** The maximum number of cancelled events that the search for the oldest queued event skips. */
 const PASSED_EVENTS_MAX = 256;
@@ -53,7 +53,7 @@ export function partitionBacklog(tip: ReadView, at: GroupPartition): Omit<Backlo
 export function readNextDueTime(tip: ReadView, partition: Partition): number | undefined {
   if (partition.pending === 0) return undefined;
   const [row] = tip.range(partition.duesPrefix, partition.duesEnd, { limit: 1 });
-  return row && dueKeyTime(row[0]);
+  return row && timeFromDueIndexKey(row[0]);
 }
 
 /**

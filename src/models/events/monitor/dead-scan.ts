@@ -12,7 +12,7 @@ import type { LocatedDeadLetter } from "../groups/dead-index.ts";
 import { normalizeErrorMessage } from "../groups/error-pattern.ts";
 import type { Group } from "../groups/group.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
-import { deadLetterKey, deadLetterIndexPrefix, prefixEnd } from "../topics/rows.ts";
+import { deadLetterKey, deadLetterIndexPrefix, prefixUpperBound } from "../topics/rows.ts";
 
 /**
  * The work budget of one scanDeadLetterSlice() call, and the cost of reading a dead letter. Reading
@@ -146,7 +146,7 @@ function rowsOf(
 ): Iterable<Row> {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   const keyAt = (time: number) =>
-    time > KEY_U48_MAX ? prefixEnd(prefix) : prefix + encodeKeyU48(time);
+    time > KEY_U48_MAX ? prefixUpperBound(prefix) : prefix + encodeKeyU48(time);
   let start = keyAt(from);
   let end = keyAt(to);
   if (cursor !== undefined) {

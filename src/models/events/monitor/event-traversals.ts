@@ -18,7 +18,11 @@ import type { FiredSpan } from "../topics/due-span.ts";
 import { firedRowTime, firedRowKeyForSequence } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockKeyOffset, failedRowsPrefix, prefixEnd } from "../topics/rows.ts";
+import {
+  firstOffsetFromBlockKey,
+  failedEventRowsPrefix,
+  prefixUpperBound,
+} from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { firedEventRanges, pendingEventRanges, firedSequenceAtTime } from "./time-traversals.ts";
 import type { TimedEventRange, TimeTraversalPosition } from "./time-traversals.ts";
@@ -165,7 +169,7 @@ function* blockSteps(
     const before = partition.number === number ? Math.max(0, seen) : KEY_U48_MAX;
     const end = partition.blocksPrefix + encodeKeyU48(before);
     for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true })) {
-      const block = new EventBlock(row, blockKeyOffset(key));
+      const block = new EventBlock(row, firstOffsetFromBlockKey(key));
       // Collect the events first, because a block is read efficiently only from the front.
       const events = Array.from(
         { length: Math.min(block.count, before - block.firstOffset) },
@@ -192,9 +196,9 @@ function* rowSteps(
   how: EventTraversalOptions,
 ): Generator<EventTraversalStep> {
   const { topic, after } = how;
-  const prefix = failedRowsPrefix(kind, topic.id);
+  const prefix = failedEventRowsPrefix(kind, topic.id);
   const start = typeof after === "string" ? `${prefix}${after}\0` : prefix;
-  for (const [key, value] of view.range(start, prefixEnd(prefix))) {
+  for (const [key, value] of view.range(start, prefixUpperBound(prefix))) {
     const { due, createdAt, event } = decodeFailedEvent(value);
     // In retry, parked and dead letter keys alike, the partition follows the group id, and the
     // offset comes last.

@@ -5,7 +5,12 @@ import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
-import { deadLetterKey, parkedPrefix, prefixEnd, retriesPrefix } from "../topics/rows.ts";
+import {
+  deadLetterKey,
+  parkedEventsPrefix,
+  prefixUpperBound,
+  retriesPrefix,
+} from "../topics/rows.ts";
 
 /** The limits on the sample that is read from each end of a range of rows. */
 const SAMPLE_ROWS = 32;
@@ -39,12 +44,12 @@ export function retryAndParkedCount({ retries, parked }: GroupPartition): number
 export function sampleRetryAndParkedDueTimes(view: ReadView, at: GroupPartition): number[] {
   if (retryAndParkedCount(at) === 0) return [];
   const dues = new Map<Key, number>();
-  for (const prefixOf of [retriesPrefix, parkedPrefix]) {
+  for (const prefixOf of [retriesPrefix, parkedEventsPrefix]) {
     const prefix = prefixOf(at.topicId, at.groupId, at.partition.number);
     for (const reverse of [false, true]) {
       let bytes = 0;
       const options = { reverse, limit: SAMPLE_ROWS };
-      for (const [key, value] of view.range(prefix, prefixEnd(prefix), options)) {
+      for (const [key, value] of view.range(prefix, prefixUpperBound(prefix), options)) {
         if (dues.has(key) || bytes > SAMPLE_BYTES) break;
         dues.set(key, decodeFailedEvent(value).due);
         bytes += value.length;

@@ -5,7 +5,7 @@ import { decodeDeadLetterIndexEntry } from "../groups/dead-index.ts";
 import type { Group } from "../groups/group.ts";
 import { decodeDueSpan } from "../topics/due-index.ts";
 import { DueTimeHistogram } from "../topics/due-span.ts";
-import { RowTally } from "../topics/row-tally.ts";
+import { IncrementalRowAggregator } from "../topics/row-tally.ts";
 import { deadLetterIndexPrefix } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -21,7 +21,11 @@ export interface IncrementalRowCounter {
 export function pendingEventCounters(topic: Topic): readonly IncrementalRowCounter[] {
   const sums = dueTimeHistogramOf(topic) ?? new DueTimeHistogram();
   return topic.partitions.map((partition) => {
-    return (partition.dueTally ??= new RowTally(partition.duesPrefix, decodeDueSpan, sums));
+    return (partition.dueTally ??= new IncrementalRowAggregator(
+      partition.duesPrefix,
+      decodeDueSpan,
+      sums,
+    ));
   });
 }
 
@@ -31,7 +35,7 @@ export function dueTimeHistogramOf(topic: Topic): DueTimeHistogram | undefined {
 
 export function deadLetterCounter(group: Group): NonNullable<Group["deadTally"]> {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
-  return (group.deadTally ??= new RowTally(
+  return (group.deadTally ??= new IncrementalRowAggregator(
     prefix,
     decodeDeadLetterIndexEntry,
     new DeadLetterCounts(),

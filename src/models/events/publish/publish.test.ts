@@ -8,7 +8,7 @@ import { dedupGraceMs, recordFinishTime } from "../dedup/finish-times.ts";
 import { EventList } from "../messages/event-list.ts";
 import { readFiredLog } from "../topics/fired.ts";
 import { Publisher } from "./publish.ts";
-import { dueKeyOffset, dueKeyTime } from "../topics/rows.ts";
+import { offsetFromDueIndexKey, timeFromDueIndexKey } from "../topics/rows.ts";
 
 const settings = {
   partitions: 1,
@@ -60,7 +60,7 @@ function newPublisher() {
     dueRuns: (): readonly string[] =>
       store
         .range(partition().duesPrefix, partition().duesEnd)
-        .map(([key]) => `${dueKeyOffset(key)} at ${dueKeyTime(key)}`),
+        .map(([key]) => `${offsetFromDueIndexKey(key)} at ${timeFromDueIndexKey(key)}`),
   };
 }
 

@@ -18,7 +18,7 @@ import {
 } from "../topics/fired.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
-import { firedKeySequence } from "../topics/rows.ts";
+import { sequenceFromFiredLogKey } from "../topics/rows.ts";
 
 /**
  * The bounds for the initial number of event ranges in a zone (a section of the fired log). One
@@ -120,7 +120,7 @@ export class FiredLogZoneMap {
     zone.end = end;
     zone.from = Math.min(zone.from, earliest);
     zone.to = Math.max(zone.to, latest);
-    zone.spans += scheduledFrom > 0 ? end - firedKeySequence(row[0]) : spans.length;
+    zone.spans += scheduledFrom > 0 ? end - sequenceFromFiredLogKey(row[0]) : spans.length;
   }
 
   /** Returns the zone to which the row belongs, starting a new zone if the last is full. */
@@ -130,7 +130,7 @@ export class FiredLogZoneMap {
     const last = zones.at(-1);
     if (last !== undefined && last.spans < this.#zoneSpans) return last;
     if (this.#count >= this.#zonesMax) this.#merge();
-    const start = firedKeySequence(key);
+    const start = sequenceFromFiredLogKey(key);
     const zone = { partition, start, end: start, from: Number.MAX_SAFE_INTEGER, to: 0, spans: 0 };
     this.#zones.get(partition)?.push(zone);
     this.#count++;

@@ -22,9 +22,9 @@ import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import {
   encodeJsonRowValue,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
-  readTrailingKeyOffset,
+  eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { BatchRow, BatchNumberAndChildIndex, BatchChildTopicAndId } from "./batch-rows.ts";
@@ -106,7 +106,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     if (task === undefined || task.at > this.#parts.clock.now()) return false;
     tx.useReserve();
     tx.delete(task.key);
-    const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(readTrailingKeyOffset(task.key)));
+    const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(eventOffsetFromKeySuffix(task.key)));
     if (batch === undefined) return true;
     if (task.at !== SWEEP_AT) {
       const {
@@ -180,7 +180,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   probed(tx: Transaction, batch: BatchRow, isJoinKnown: boolean): void {
     if (isJoinKnown) return this.planExpiry(tx, batch);
     const start = batchRowKeys.batch(batch.number);
-    tx.deleteRange(start, prefixEnd(start));
+    tx.deleteRange(start, prefixUpperBound(start));
     tx.delete(batchRowKeys.name(batch.namespaceId, batch.id));
   }
 
@@ -201,7 +201,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
 }
 
 function firstTask(view: ReadView): { key: Key; at: number; chunk: number } | undefined {
-  const [row] = view.range(batchTasksPrefix, prefixEnd(batchTasksPrefix), { limit: 1 });
+  const [row] = view.range(batchTasksPrefix, prefixUpperBound(batchTasksPrefix), { limit: 1 });
   if (row === undefined) return undefined;
   const [key, value] = row;
   return { key, at: readKeyU48(key, batchTasksPrefix.length), chunk: decodeJsonRowValue(value) };

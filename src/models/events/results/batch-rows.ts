@@ -15,7 +15,7 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyText, encodeKeyU32, encodeKeyU48, encodeKeyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { batchChildPrefix, batchPrefix, decodeJsonRowValue } from "../topics/rows.ts";
+import { jobBatchChildRowPrefix, jobBatchRowPrefix, decodeJsonRowValue } from "../topics/rows.ts";
 
 export const BATCH_CHILDREN_PER_CHUNK = 500;
 
@@ -51,21 +51,21 @@ export interface BatchRow extends BatchState {
 export type BatchChildTopicAndId = readonly [topic: string, id: string];
 export type BatchNumberAndChildIndex = readonly [number: number, index: number];
 
-export const batchTasksPrefix: Key = batchPrefix + encodeKeyU8(2);
+export const batchTasksPrefix: Key = jobBatchRowPrefix + encodeKeyU8(2);
 
 export const batchRowKeys = {
-  counter: batchPrefix,
+  counter: jobBatchRowPrefix,
   name: (namespaceId: number, id: string): Key => {
-    return batchPrefix + encodeKeyU8(0) + encodeKeyU32(namespaceId) + encodeKeyText(id);
+    return jobBatchRowPrefix + encodeKeyU8(0) + encodeKeyU32(namespaceId) + encodeKeyText(id);
   },
-  batch: (number: number): Key => batchPrefix + encodeKeyU8(1) + encodeKeyU48(number),
+  batch: (number: number): Key => jobBatchRowPrefix + encodeKeyU8(1) + encodeKeyU48(number),
   chunk: (number: number, chunk: number): Key =>
     batchRowKeys.batch(number) + encodeKeyU8(0) + encodeKeyU32(chunk),
   end: (number: number, index: number): Key =>
     batchRowKeys.batch(number) + encodeKeyU8(1) + encodeKeyU32(index),
   task: (at: number, number: number): Key =>
     batchTasksPrefix + encodeKeyU48(at) + encodeKeyU48(number),
-  links: (topicId: number): Key => batchChildPrefix + encodeKeyU32(topicId),
+  links: (topicId: number): Key => jobBatchChildRowPrefix + encodeKeyU32(topicId),
   link: (topicId: number, id: string): Key => batchRowKeys.links(topicId) + encodeKeyText(id),
 };
 

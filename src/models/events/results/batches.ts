@@ -20,7 +20,7 @@ import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { encodeJsonRowValue, prefixEnd, decodeJsonRowValue } from "../topics/rows.ts";
+import { encodeJsonRowValue, prefixUpperBound, decodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchMaintenanceRunner } from "./batch-maintenance.ts";
 import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
@@ -174,7 +174,7 @@ export class BatchCoordinator {
     if (topic.jobs.hasBatches !== true) return;
     const prefix = batchRowKeys.links(topic.id);
     const numbers = new Set<number>();
-    for (const row of tx.range(prefix, prefixEnd(prefix))) {
+    for (const row of tx.range(prefix, prefixUpperBound(prefix))) {
       numbers.add(decodeJsonRowValue<BatchNumberAndChildIndex>(row[1])[0]);
     }
     if (numbers.size > 0) tx.useReserve();

@@ -5,7 +5,7 @@ import { dayMs, openLibrary, ignoreFailures } from "../../../../test/support/lib
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { must } from "../../../base/assert.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
-import { resultKey } from "../topics/rows.ts";
+import { eventResultKey } from "../topics/rows.ts";
 
 const event = { topic: "t", id: "a", payload: "x" };
 
@@ -25,7 +25,10 @@ test("a result is removed with its event, even if it was stored after the retent
   assert.equal(await events.result("t", "a"), undefined);
   assert.equal((await events.result("t", "late"))?.result, "result of late");
   await fixture.advance(4 * dayMs);
-  const rows = fixture.engine.durableRows.view.range(resultKey(0, 0, 0), resultKey(99, 0, 0));
+  const rows = fixture.engine.durableRows.view.range(
+    eventResultKey(0, 0, 0),
+    eventResultKey(99, 0, 0),
+  );
   assert.deepEqual([...rows], []);
 });
 

@@ -12,8 +12,8 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import {
   encodeJsonRowValue,
   outboxPrefix,
-  prefixEnd,
-  readTrailingKeyOffset,
+  prefixUpperBound,
+  eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import type { BatchRow, BatchChildOutcome } from "./batch-rows.ts";
 
@@ -79,13 +79,16 @@ export class CrossShardOutbox {
     // Only the meta shard handles messages directly. Other shards store them, because a prepared
     // cross-shard transaction may be using the topic.
     if (isHere && isMeta()) return receive(tx, message);
-    this.#last = (this.#last ?? readTrailingKeyOffset(lastOutboxKey(tx) ?? encodeKeyU48(0))) + 1;
+    this.#last = (this.#last ?? eventOffsetFromKeySuffix(lastOutboxKey(tx) ?? encodeKeyU48(0))) + 1;
     tx.put(outboxPrefix + encodeKeyU48(this.#last), encodeJsonRowValue(message));
     return tx.onApplied(() => this.onAdded());
   }
 }
 
 export function lastOutboxKey(view: ReadView): Key | undefined {
-  const [row] = view.range(outboxPrefix, prefixEnd(outboxPrefix), { reverse: true, limit: 1 });
+  const [row] = view.range(outboxPrefix, prefixUpperBound(outboxPrefix), {
+    reverse: true,
+    limit: 1,
+  });
   return row?.[0];
 }

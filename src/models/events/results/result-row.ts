@@ -11,8 +11,8 @@ import type { Partition } from "../topics/partition.ts";
 import {
   encodeJsonRowValue,
   decodeJsonRowValue,
-  readTrailingKeyOffset,
-  resultKey,
+  eventOffsetFromKeySuffix,
+  eventResultKey,
 } from "../topics/rows.ts";
 
 export const RESULT_BYTES_MAX = 1024 * 1024;
@@ -58,10 +58,10 @@ export function deleteResultRows(
   const start = keyAt({ partition, offset: block.firstOffset });
   const end = keyAt({ partition, offset: block.endOffset });
   for (const key of Array.from(tx.range(start, end), (row) => row[0])) {
-    if (positions?.has(readTrailingKeyOffset(key) - block.firstOffset) !== false) tx.delete(key);
+    if (positions?.has(eventOffsetFromKeySuffix(key) - block.firstOffset) !== false) tx.delete(key);
   }
 }
 
 function keyAt({ partition, offset }: EventLocation): Key {
-  return resultKey(partition.topic.id, partition.number, offset);
+  return eventResultKey(partition.topic.id, partition.number, offset);
 }

@@ -14,9 +14,9 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import type { DedupIndexMaintainer } from "../dedup/dedup-maintenance.ts";
 import { idsToRetain } from "../dedup/needed-ids.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
-import { loadPartition } from "../topics/partition-checkpoint.ts";
+import { restorePartitionCounters } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { allBlocksPrefix, prefixEnd } from "../topics/rows.ts";
+import { allBlocksPrefix, prefixUpperBound } from "../topics/rows.ts";
 import { Topic } from "../topics/topic.ts";
 
 /**
@@ -80,9 +80,9 @@ export class ExpiredDedupIdRemover {
 function partitionsIn(view: ReadView, topic: Topic): readonly Partition[] {
   if (topic.away === undefined) return topic.partitions;
   const blocks = allBlocksPrefix + encodeKeyU32(topic.id);
-  const [block] = view.range(blocks, prefixEnd(blocks), { limit: 1 });
+  const [block] = view.range(blocks, prefixUpperBound(blocks), { limit: 1 });
   if (block === undefined) return [];
   const { partitions } = new Topic(topic.ref, { ...topic.row, away: undefined });
-  for (const partition of partitions) loadPartition(view, partition);
+  for (const partition of partitions) restorePartitionCounters(view, partition);
   return partitions;
 }

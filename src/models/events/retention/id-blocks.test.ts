@@ -1,15 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
-import { finishTimesPrefix, idBlockChecksPrefix, prefixEnd } from "../topics/rows.ts";
+import {
+  eventFinishTimesPrefix,
+  idOnlyBlockRecheckPrefix,
+  prefixUpperBound,
+} from "../topics/rows.ts";
 
 const hour = 3_600_000;
 
 /** Returns the size of the blocks, the number of check rows and the number of finish time rows. */
 async function leftIn(db: EngineFixture): Promise<number[]> {
   const { tip } = db.events.scope.parts.options.shard;
-  const rows = [idBlockChecksPrefix(1, 0), finishTimesPrefix(1, 0)].map((prefix) => {
-    return [...tip.range(prefix, prefixEnd(prefix))].length;
+  const rows = [idOnlyBlockRecheckPrefix(1, 0), eventFinishTimesPrefix(1, 0)].map((prefix) => {
+    return [...tip.range(prefix, prefixUpperBound(prefix))].length;
   });
   return [(await db.events.listPartitions("t"))[0]?.bytes ?? -1, ...rows];
 }

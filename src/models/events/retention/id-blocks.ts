@@ -15,13 +15,13 @@ import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { dedupGraceMs, lastFinishTime } from "../dedup/finish-times.ts";
 import { deleteResultRows } from "../results/result-row.ts";
 import { EventBlock } from "../topics/block.ts";
-import { putCheckpoint } from "../topics/partition-checkpoint.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import {
-  blockKeyOffset,
-  idBlockChecksPrefix,
-  prefixEnd,
-  readTrailingKeyOffset,
+  firstOffsetFromBlockKey,
+  idOnlyBlockRecheckPrefix,
+  prefixUpperBound,
+  eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 
 /** An operation examines no more blocks once it has seen this many events or bytes. */
@@ -124,7 +124,7 @@ export function removeExpiredIdOnlyBlocks(
   if (bytes > 0) {
     partition.bytes -= bytes;
     tx.onUndone(() => (partition.bytes += bytes));
-    putCheckpoint(tx, partition);
+    putPartitionCheckpoint(tx, partition);
   }
   return { ...progress, bytes, nextAt };
 }
@@ -146,7 +146,7 @@ function blocksToExamine(
   const keyOf = (offset: number): Key => partition.blocksPrefix + encodeKeyU48(offset);
   let nextAt = Number.POSITIVE_INFINITY;
   const prefix = checksPrefix(partition);
-  for (const [key, count] of view.range(prefix, prefixEnd(prefix))) {
+  for (const [key, count] of view.range(prefix, prefixUpperBound(prefix))) {
     const at = readKeyU48(key, prefix.length);
     if (at > now) {
       nextAt = at;
@@ -154,7 +154,7 @@ function blocksToExamine(
     }
     if (isFull()) return { ...found, hasMore: true, nextAt };
     found.checks.push(key);
-    const offset = readTrailingKeyOffset(key);
+    const offset = eventOffsetFromKeySuffix(key);
     seen.events++;
     const end = keyOf(offset + Buffer.from(count).readUInt32LE());
     for (const row of view.range(keyOf(offset), end)) add(blockOf(row));
@@ -181,11 +181,11 @@ function firstScanAt(partition: Partition, block: EventBlock): number {
 }
 
 function blockOf([key, value]: Row): EventBlock {
-  return new EventBlock(value, blockKeyOffset(key));
+  return new EventBlock(value, firstOffsetFromBlockKey(key));
 }
 
 function checksPrefix({ topic, number }: Partition): Key {
-  return idBlockChecksPrefix(topic.id, number);
+  return idOnlyBlockRecheckPrefix(topic.id, number);
 }
 
 function isOnlyIds(block: EventBlock): boolean {

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { ageDedupIndex, eventsModelOf } from "../../../../test/support/old-ids.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
-import { putCheckpoint } from "../topics/partition-checkpoint.ts";
-import { idUpgradeMarkerKey } from "../topics/rows.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
+import { dedupIdUpgradeMarkerKey } from "../topics/rows.ts";
 
 const hour = 3_600_000;
 
@@ -21,8 +21,8 @@ async function asBefore(db: EngineFixture): Promise<void> {
       partition.bytes -= tx.get(key)?.length ?? 0;
       tx.delete(key);
     }
-    putCheckpoint(tx, partition);
-    tx.delete(idUpgradeMarkerKey);
+    putPartitionCheckpoint(tx, partition);
+    tx.delete(dedupIdUpgradeMarkerKey);
   });
 }
 
@@ -48,7 +48,7 @@ test("restoreMissingDedupIds() makes the unfinished events of an earlier release
   for (const between of [async () => {}, () => db.kill()]) {
     await between();
     for (const id of ids) assert.equal((await db.publish(id)).duplicate, true, id);
-    assert.ok(db.events.scope.parts.options.shard.durable.get(idUpgradeMarkerKey));
+    assert.ok(db.events.scope.parts.options.shard.durable.get(dedupIdUpgradeMarkerKey));
   }
   assert.equal(await db.events.cancel({ topic: "t", ids }), 4);
 });

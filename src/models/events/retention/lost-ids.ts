@@ -19,9 +19,9 @@ import { encodedBlockBytes, writeBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { putCheckpoint } from "../topics/partition-checkpoint.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { idUpgradeMarkerKey, readTrailingKeyOffset } from "../topics/rows.ts";
+import { dedupIdUpgradeMarkerKey, eventOffsetFromKeySuffix } from "../topics/rows.ts";
 import { messageIdFieldByteRange } from "./retention.ts";
 
 const OPERATION_BLOCKS = 512;
@@ -41,7 +41,7 @@ export function restoreMissingDedupIds(
   now: number,
 ): void {
   const { shard, catalog, dedup, reads } = dependencies;
-  if (shard.tip.get(idUpgradeMarkerKey) !== undefined) return;
+  if (shard.tip.get(dedupIdUpgradeMarkerKey) !== undefined) return;
   let hasIds = false;
   for (const topic of catalog.topics()) {
     const before = shard.now - topic.settings.dedupTtlMs + 1;
@@ -57,7 +57,7 @@ export function restoreMissingDedupIds(
   const mark = (): void => {
     shard.run((tx) => {
       tx.useReserve();
-      tx.put(idUpgradeMarkerKey, Buffer.of(1));
+      tx.put(dedupIdUpgradeMarkerKey, Buffer.of(1));
     });
   };
   if (!hasIds) return mark();
@@ -76,7 +76,7 @@ function restoreBlocks(shard: Shard, partition: Partition): void {
   for (const row of scanFailedEventRows(shard.tip, partition)) {
     if (row === undefined || rows.length >= OPERATION_BLOCKS) restore();
     if (row === undefined) continue;
-    if (findBlock(shard.tip, partition, readTrailingKeyOffset(row[0])) === undefined)
+    if (findBlock(shard.tip, partition, eventOffsetFromKeySuffix(row[0])) === undefined)
       rows.push(row);
   }
   restore();
@@ -89,7 +89,7 @@ function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]
   const bytesBefore = partition.bytes;
   tx.onUndone(() => (partition.bytes = bytesBefore));
   for (const [rowKey, value] of rows) {
-    const key = partition.blocksPrefix + encodeKeyU48(readTrailingKeyOffset(rowKey));
+    const key = partition.blocksPrefix + encodeKeyU48(eventOffsetFromKeySuffix(rowKey));
     // Several groups may have a row for the same event.
     if (tx.get(key) !== undefined) continue;
     const { event, createdAt, due } = decodeFailedEvent(value);
@@ -100,5 +100,5 @@ function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]
     writeBlock(tx.reserve(key, size), { bytes, createdAt, count: 1, ...id }, true);
     partition.bytes += size;
   }
-  putCheckpoint(tx, partition);
+  putPartitionCheckpoint(tx, partition);
 }

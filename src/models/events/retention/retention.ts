@@ -24,7 +24,7 @@ import {
   firstFiredSequence,
 } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { putCheckpoint } from "../topics/partition-checkpoint.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleIdOnlyBlockExpiry, idOnlyBlockExpiryTime } from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
@@ -129,7 +129,7 @@ export function removeFiredEvents(
   for (const cut of cuts) trimFiredRow(tx, partition, cut);
   removal.store();
   // The checkpoint preserves the next sequence number, even if the fired log is now empty.
-  putCheckpoint(tx, partition);
+  putPartitionCheckpoint(tx, partition);
   return { events: removal.events, bytes: bytesBefore - partition.bytes, youngAt };
 }
 

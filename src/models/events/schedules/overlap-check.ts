@@ -13,7 +13,7 @@ import { isUnfinished } from "../changes/event-state.ts";
 import { FiredEventStateReader, eventStateAt } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
-import { scheduleKeyName, scheduleKeyTopic } from "../topics/rows.ts";
+import { nameFromScheduleKey, topicIdFromScheduleKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** A group without workers for this long is abandoned. An ordinary deployment takes less time. */
@@ -67,9 +67,9 @@ export class ScheduleOverlapChecker {
 
   /** Returns whether the schedule with this row key must wait for its previous event, `id`. */
   mustWait(tx: Transaction, key: Key, id: string): boolean {
-    const topic = this.#options.topicOf(scheduleKeyTopic(key));
+    const topic = this.#options.topicOf(topicIdFromScheduleKey(key));
     if (topic === undefined) return false;
-    const title = `Schedule ${scheduleKeyName(key)} of topic ${topic.name}`;
+    const title = `Schedule ${nameFromScheduleKey(key)} of topic ${topic.name}`;
     const locations = this.#options.placesOf(topic, id);
     return locations.some((location) => this.#mustWaitFor(tx, { title, topic, place: location }));
   }

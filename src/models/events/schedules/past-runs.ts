@@ -16,7 +16,7 @@ import { encodeKeyU32, KEY_U48_MAX, readKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { pastRunsPrefix, prefixEnd } from "../topics/rows.ts";
+import { schedulePastRunsPrefix, prefixUpperBound } from "../topics/rows.ts";
 import { lastCronInstant } from "./cron.ts";
 import type { CronRule } from "./cron.ts";
 
@@ -51,8 +51,8 @@ export interface PastRun {
 /** Appends the notes, which must be oldest first, to the history of the schedule with this key. */
 export function recordPastRuns(tx: Transaction, key: Key, notes: readonly StoredPastRun[]): void {
   if (notes.length === 0) return;
-  const prefix = pastRunsPrefix(key);
-  const [newest] = tx.range(prefix, prefixEnd(prefix), { reverse: true, limit: 1 });
+  const prefix = schedulePastRunsPrefix(key);
+  const [newest] = tx.range(prefix, prefixUpperBound(prefix), { reverse: true, limit: 1 });
   if (newest === undefined && notes[0]?.kind === "other rule") return;
   const first = newest === undefined ? 0 : readKeyU32(newest[0], prefix.length);
   const before = newest?.[1] ?? new Uint8Array(0);
@@ -72,8 +72,8 @@ export function recordPastRuns(tx: Transaction, key: Key, notes: readonly Stored
 }
 
 export function deletePastRuns(tx: Transaction, key: Key): void {
-  const prefix = pastRunsPrefix(key);
-  for (const [row] of Array.from(tx.range(prefix, prefixEnd(prefix)))) tx.delete(row);
+  const prefix = schedulePastRunsPrefix(key);
+  for (const [row] of Array.from(tx.range(prefix, prefixUpperBound(prefix)))) tx.delete(row);
 }
 
 export interface CronRuleWithScheduleKey extends CronRule {
@@ -87,10 +87,12 @@ export function* readPastRuns(
   schedule: CronRuleWithScheduleKey,
   before: number,
 ): Generator<PastRun, boolean> {
-  const prefix = pastRunsPrefix(schedule.key);
+  const prefix = schedulePastRunsPrefix(schedule.key);
   let isSameRule = true;
   let oldest = 0;
-  for (const [row, value] of Array.from(view.range(prefix, prefixEnd(prefix), { reverse: true }))) {
+  for (const [row, value] of Array.from(
+    view.range(prefix, prefixUpperBound(prefix), { reverse: true }),
+  )) {
     oldest = readKeyU32(row, prefix.length);
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
     for (let start = bytes.length - RECORD_BYTES; start >= 0; start -= RECORD_BYTES) {

@@ -21,7 +21,12 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import { ScheduleClockCorrector } from "./schedule-corrector.ts";
-import { prefixEnd, scheduleKey, scheduleKeyTopic, schedulesPrefix } from "../topics/rows.ts";
+import {
+  prefixUpperBound,
+  scheduleKey,
+  topicIdFromScheduleKey,
+  schedulesPrefix,
+} from "../topics/rows.ts";
 import type {
   OccurrenceEvent,
   OccurrencePublishOutcome,
@@ -165,8 +170,8 @@ export class ScheduleRunner {
   loadTopic(view: ReadView, topicId: number | undefined): void {
     const prefix = schedulesPrefix(topicId);
     const nextRuns: NextScheduleRun[] = [];
-    for (const row of view.range(prefix, prefixEnd(prefix))) {
-      if (this.#options.isClosed?.(scheduleKeyTopic(row[0])) === true) continue;
+    for (const row of view.range(prefix, prefixUpperBound(prefix))) {
+      if (this.#options.isClosed?.(topicIdFromScheduleKey(row[0])) === true) continue;
       const nextRun = readNextScheduleRun(row);
       if (nextRun !== undefined) nextRuns.push(nextRun);
     }
@@ -306,7 +311,7 @@ export class ScheduleRunner {
   /** Publishes the due occurrences and stores the progress. Returns the number of events. */
   #step(tx: Transaction, entry: ScheduleAlarmEntry): number {
     const { clock, publish, isUnfinished, onRefused } = this.#options;
-    const topicId = scheduleKeyTopic(entry.key);
+    const topicId = topicIdFromScheduleKey(entry.key);
     if (this.#options.isClosed?.(topicId) === true) return 0;
     const taken = publishDueOccurrences(tx, entry.key, {
       // Use the earlier time, because the clock may have been set back since the alarm fired.

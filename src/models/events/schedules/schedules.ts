@@ -19,7 +19,7 @@ import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { isSameCronRule, nextCronInstant } from "./cron.ts";
 import {
   encodeJsonRowValue,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
   scheduleKey,
   schedulesPrefix,
@@ -116,7 +116,7 @@ export function listSchedules(view: ReadView, topicId?: number): Schedule[] {
   const prefix = schedulesPrefix(topicId);
   const schedules: Schedule[] = [];
   let definition: Uint8Array | undefined;
-  for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
+  for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
     if (!key.endsWith(progressEnding)) definition = value;
     else if (definition !== undefined) schedules.push(toSchedule(storedOf(definition, value)));
   }

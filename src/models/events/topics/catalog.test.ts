@@ -4,7 +4,7 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import { TopicCatalog, checkTopicName } from "./catalog.ts";
-import { partitionBlocksPrefix, groupKey, scheduleKey } from "./rows.ts";
+import { partitionBlocksPrefix, groupRowKey, scheduleKey } from "./rows.ts";
 import type { TopicSettings } from "./topic.ts";
 
 const defaults: TopicSettings = {
@@ -78,7 +78,7 @@ test("remove() deletes every row of the topic and no row of other topics", () =>
   const [a, b] = store.run((tx) => [catalog.ensure(tx, "a"), catalog.ensure(tx, "b")]);
   const keysOf = (id: number) => [
     partitionBlocksPrefix(id, 1) + encodeKeyU48(7),
-    groupKey(id, "g"),
+    groupRowKey(id, "g"),
     scheduleKey(id, "s"),
   ];
   assert.ok(a && b);

@@ -12,12 +12,12 @@ import {
   catalogCountersKey,
   encodeJsonRowValue,
   perTopicPrefixes,
-  prefixEnd,
+  prefixUpperBound,
   decodeJsonRowValue,
-  readTopicKey,
-  scopedTopicPrefix,
-  topicKey,
-  topicPrefix,
+  decodeTopicRowKey,
+  namespacedTopicPrefix,
+  topicRowKey,
+  globalTopicRowPrefix,
 } from "./rows.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRefName } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
@@ -239,7 +239,7 @@ export class TopicCatalog {
     const topic = this.find(ref);
     if (topic === undefined) return false;
     this.#onRemoving?.(tx, topic);
-    tx.delete(topicKey(ref));
+    tx.delete(topicRowKey(ref));
     deleteTopicRows(tx, topic.id);
     this.#forget(topic);
     tx.onUndone(() => this.#remember(topic));
@@ -290,8 +290,8 @@ export class TopicCatalog {
     this.#scoped.clear();
     this.#namespaces.clear();
     this.#byId.clear();
-    for (const prefix of [topicPrefix, scopedTopicPrefix]) {
-      for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
+    for (const prefix of [globalTopicRowPrefix, namespacedTopicPrefix]) {
+      for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
         const row = decodeJsonRowValue<TopicRow>(value);
         const same = known.get(row.id);
         const before = same !== undefined && hasSamePlacement(same, row) ? same : undefined;
@@ -304,7 +304,7 @@ export class TopicCatalog {
           before.isKeyless = row.keyless ?? false;
           before.setPriorities(row.priorities ?? []);
         }
-        this.#remember(before ?? new Topic(readTopicKey(key), row));
+        this.#remember(before ?? new Topic(decodeTopicRowKey(key), row));
       }
     }
   }
@@ -364,7 +364,7 @@ export class TopicCatalog {
   }
 
   #put(tx: Transaction, topic: Topic): void {
-    tx.put(topicKey(topic.ref), encodeJsonRowValue(topic.row));
+    tx.put(topicRowKey(topic.ref), encodeJsonRowValue(topic.row));
   }
 }
 
@@ -376,7 +376,7 @@ function hasSamePlacement({ away, held }: Topic, row: TopicRow): boolean {
 export function deleteTopicRows(tx: Transaction, topicId: number): void {
   for (const prefix of perTopicPrefixes) {
     const start = prefix + encodeKeyU32(topicId);
-    tx.deleteRange(start, prefixEnd(start));
+    tx.deleteRange(start, prefixUpperBound(start));
   }
 }
 

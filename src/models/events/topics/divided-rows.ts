@@ -1,7 +1,7 @@
 /** Cleans up the rows of a divided topic after this shard has gained or lost partitions. */
 import { encodeKeyU32, readKeyU16 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { perPartitionPrefixes, prefixEnd } from "./rows.ts";
+import { partitionOffsetByRowPrefix, prefixUpperBound } from "./rows.ts";
 
 /** Deletes the rows of all partitions that are not listed in `held`. */
 export function deletePartitionsExcept(
@@ -10,13 +10,13 @@ export function deletePartitionsExcept(
   held: readonly number[],
 ): void {
   const kept = new Set(held);
-  for (const [kind, numberAt] of perPartitionPrefixes) {
-    const end = prefixEnd(kind + encodeKeyU32(topicId));
+  for (const [kind, numberAt] of partitionOffsetByRowPrefix) {
+    const end = prefixUpperBound(kind + encodeKeyU32(topicId));
     for (let start = kind + encodeKeyU32(topicId); start < end;) {
       const [row] = tx.range(start, end, { limit: 1 });
       if (row === undefined) break;
       const prefix = row[0].slice(0, numberAt + 2);
-      start = prefixEnd(prefix);
+      start = prefixUpperBound(prefix);
       if (kept.has(readKeyU16(prefix, numberAt))) continue;
       if (prefix === row[0]) tx.delete(prefix);
       else tx.deleteRange(prefix, start);

@@ -8,7 +8,7 @@ import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { Partition } from "./partition.ts";
-import { dueKeyOffset, dueKeyTime } from "./rows.ts";
+import { offsetFromDueIndexKey, timeFromDueIndexKey } from "./rows.ts";
 import type { DueSpan } from "./due-span.ts";
 
 /** A scratch buffer for the value of a due span's row. */
@@ -51,7 +51,7 @@ export function deleteEarliestDueSpans(
 /** Decodes a row of the due index. */
 export function decodeDueSpan([key, value]: Row): DueSpan {
   const count = Buffer.from(value.buffer, value.byteOffset, 4).readUInt32LE(0);
-  return { due: dueKeyTime(key), offset: dueKeyOffset(key), count };
+  return { due: timeFromDueIndexKey(key), offset: offsetFromDueIndexKey(key), count };
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   firstFiredSequence,
 } from "./fired.ts";
 import type { Partition } from "./partition.ts";
-import { firedKeySequence } from "./rows.ts";
+import { sequenceFromFiredLogKey } from "./rows.ts";
 import type { FiredSpan } from "./due-span.ts";
 
 /** The number of rows that are read sequentially before the search skips ahead. */
@@ -79,9 +79,9 @@ function searchBacklog(
     for (let low = from, high = partition.nextSequence; low < high;) {
       const middle = Math.floor((low + high) / 2);
       const probe = rowUpTo(view, partition, middle) as Row;
-      if (startsAfter(probe, event)) high = firedKeySequence(probe[0]);
+      if (startsAfter(probe, event)) high = sequenceFromFiredLogKey(probe[0]);
       else {
-        from = Math.max(from, firedKeySequence(probe[0]));
+        from = Math.max(from, sequenceFromFiredLogKey(probe[0]));
         low = Math.max(middle + 1, firedRowEndSequence(probe));
       }
     }
@@ -107,7 +107,7 @@ export function firstSequenceFiredSince(
   for (let reach = FIRST_REACH; low < high; reach *= FIRST_REACH) {
     const middle = Math.max(Math.floor((low + high) / 2), high - reach);
     const row = rowUpTo(view, partition, middle);
-    if (row !== undefined && firedRowTime(row) >= time) high = firedKeySequence(row[0]);
+    if (row !== undefined && firedRowTime(row) >= time) high = sequenceFromFiredLogKey(row[0]);
     else low = Math.max(middle + 1, row === undefined ? 0 : firedRowEndSequence(row));
   }
   return low;

@@ -16,7 +16,7 @@ import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { Partition } from "./partition.ts";
-import { firedKeySequence } from "./rows.ts";
+import { sequenceFromFiredLogKey } from "./rows.ts";
 import type { DueSpan, FiredSpan } from "./due-span.ts";
 
 const SPANS_AT = 16;
@@ -89,7 +89,7 @@ export interface FiredRowTrimOptions {
 
 /** Returns the sequence number after the row's last event. */
 export function firedRowEndSequence([key, value]: Row): number {
-  return firedKeySequence(key) + asBuffer(value).readUInt32LE(12);
+  return sequenceFromFiredLogKey(key) + asBuffer(value).readUInt32LE(12);
 }
 
 /**
@@ -97,7 +97,7 @@ export function firedRowEndSequence([key, value]: Row): number {
  */
 export function firstFiredSequence(view: ReadView, partition: Partition): number {
   for (const [key] of view.range(partition.firedPrefix, partition.firedEnd, { limit: 1 })) {
-    return firedKeySequence(key);
+    return sequenceFromFiredLogKey(key);
   }
   return partition.nextSequence;
 }
@@ -121,7 +121,7 @@ export function firedRowFirstEvent([, value]: Row): Pick<DueSpan, "due" | "offse
 /** Returns the row's span that contains the offset `wanted`, if there is one. */
 export function findSpanInFiredRow([key, value]: Row, wanted: number): FiredSpan | undefined {
   const bytes = asBuffer(value);
-  let sequence = firedKeySequence(key);
+  let sequence = sequenceFromFiredLogKey(key);
   for (let at = SPANS_AT; at < bytes.length; at += SPAN_BYTES) {
     const count = bytes.readUInt32LE(at + 12);
     const offset = bytes.readUIntLE(at + 6, 6);
@@ -137,7 +137,7 @@ export function findSpanInFiredRow([key, value]: Row, wanted: number): FiredSpan
 export function decodeFiredRowSpans([key, value]: Row): FiredSpan[] {
   const bytes = asBuffer(value);
   const spans: FiredSpan[] = [];
-  let sequence = firedKeySequence(key);
+  let sequence = sequenceFromFiredLogKey(key);
   for (let at = SPANS_AT; at < bytes.length; at += SPAN_BYTES) {
     const count = bytes.readUInt32LE(at + 12);
     const due = bytes.readUIntLE(at, 6);
@@ -162,7 +162,7 @@ export function readFiredLog(
     firedRowKeyForSequence(view, partition, range.from),
     partition.firedEnd,
   )) {
-    if (firedKeySequence(row[0]) >= range.to || events >= range.eventsMax) break;
+    if (sequenceFromFiredLogKey(row[0]) >= range.to || events >= range.eventsMax) break;
     for (const span of decodeFiredRowSpans(row)) {
       const cut = cutSpan(span, range.from, range.to);
       if (cut === undefined) continue;

@@ -2,7 +2,7 @@
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { EventBlock } from "./block.ts";
-import { blockKeyOffset } from "./rows.ts";
+import { firstOffsetFromBlockKey } from "./rows.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { Partition } from "./partition.ts";
 
@@ -18,7 +18,7 @@ export function findBlock(
   if (exact !== undefined) return new EventBlock(exact, offset);
   const newest = { reverse: true, limit: 1 };
   for (const [found, value] of view.range(partition.blocksPrefix, key, newest)) {
-    const block = new EventBlock(value, blockKeyOffset(found));
+    const block = new EventBlock(value, firstOffsetFromBlockKey(found));
     return offset < block.endOffset ? block : undefined;
   }
   return undefined;

@@ -3,7 +3,7 @@
  * watchers.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { PartitionTopic } from "./partition.ts";
+import type { TopicInfoForPartition } from "./partition.ts";
 
 /** A note about the outcome of one attempt. */
 export interface AttemptHistoryEntry {
@@ -31,7 +31,7 @@ export type EventHistoryEntry =
 export type TimedEventHistoryEntry = EventHistoryEntry & { readonly time: number };
 
 export interface EventWithHistoryEntry {
-  readonly topic: PartitionTopic;
+  readonly topic: TopicInfoForPartition;
   /** The encoded Event message. */
   readonly event: Uint8Array;
   readonly note: EventHistoryEntry;

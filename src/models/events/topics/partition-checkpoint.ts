@@ -9,10 +9,10 @@ import { EventBlock } from "./block.ts";
 import { firedRowEndSequence } from "./fired.ts";
 import type { Partition } from "./partition.ts";
 import {
-  blockKeyOffset,
-  dueKeyTime,
+  firstOffsetFromBlockKey,
+  timeFromDueIndexKey,
   encodeJsonRowValue,
-  partitionKey,
+  partitionRowKey,
   decodeJsonRowValue,
 } from "./rows.ts";
 
@@ -31,9 +31,9 @@ interface PartitionRow {
 const noCheckpoint: PartitionRow = { counted: 0, fired: 0, cancelled: 0, bytes: 0 };
 
 /** Restores the partition's counters from the stored rows. */
-export function loadPartition(view: ReadView, partition: Partition): void {
+export function restorePartitionCounters(view: ReadView, partition: Partition): void {
   const { topic, number } = partition;
-  const value = view.get(partitionKey(topic.id, number));
+  const value = view.get(partitionRowKey(topic.id, number));
   const row = value === undefined ? noCheckpoint : decodeJsonRowValue<PartitionRow>(value);
   partition.nextOffset = row.counted;
   partition.nextSequence = row.fired;
@@ -42,7 +42,7 @@ export function loadPartition(view: ReadView, partition: Partition): void {
   partition.dueTally = undefined;
   const { blocksPrefix, blocksEnd, firedPrefix, firedEnd } = partition;
   for (const [key, block] of view.range(blocksPrefix + encodeKeyU48(row.counted), blocksEnd)) {
-    partition.nextOffset = new EventBlock(block, blockKeyOffset(key)).endOffset;
+    partition.nextOffset = new EventBlock(block, firstOffsetFromBlockKey(key)).endOffset;
     partition.bytes += block.length;
   }
   for (const fired of view.range(firedPrefix, firedEnd, { reverse: true, limit: 1 })) {
@@ -52,28 +52,28 @@ export function loadPartition(view: ReadView, partition: Partition): void {
   partition.appliedOffset = partition.nextOffset;
   partition.nextDue = Number.POSITIVE_INFINITY;
   for (const [key] of view.range(partition.duesPrefix, partition.duesEnd, { limit: 1 })) {
-    partition.nextDue = dueKeyTime(key);
+    partition.nextDue = timeFromDueIndexKey(key);
   }
 }
 
 /** Returns the offset after the last stored event, according to the rows of `view`. */
 export function readPartitionEndOffset(view: ReadView, partition: Partition): number {
   const { topic, number, blocksPrefix, blocksEnd } = partition;
-  const value = view.get(partitionKey(topic.id, number));
+  const value = view.get(partitionRowKey(topic.id, number));
   const counted = value === undefined ? 0 : decodeJsonRowValue<PartitionRow>(value).counted;
   for (const [key, row] of view.range(blocksPrefix, blocksEnd, { reverse: true, limit: 1 })) {
-    return Math.max(counted, new EventBlock(row, blockKeyOffset(key)).endOffset);
+    return Math.max(counted, new EventBlock(row, firstOffsetFromBlockKey(key)).endOffset);
   }
   return counted;
 }
 
 /** Writes a checkpoint. Call it after the operation has made all its changes to the counters. */
-export function putCheckpoint(tx: Transaction, partition: Partition): void {
+export function putPartitionCheckpoint(tx: Transaction, partition: Partition): void {
   const row: PartitionRow = {
     counted: partition.nextOffset,
     fired: partition.nextSequence,
     cancelled: partition.cancelled,
     bytes: partition.bytes,
   };
-  tx.put(partitionKey(partition.topic.id, partition.number), encodeJsonRowValue(row));
+  tx.put(partitionRowKey(partition.topic.id, partition.number), encodeJsonRowValue(row));
 }

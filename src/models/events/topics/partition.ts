@@ -2,13 +2,18 @@
 import type { Key } from "../../../base/key.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import type { GroupPartitionState } from "./group-partition-state.ts";
-import { partitionBlocksPrefix, dueIndexPrefix, firedLogPrefix, prefixEnd } from "./rows.ts";
+import {
+  partitionBlocksPrefix,
+  dueIndexPrefix,
+  firedEventLogPrefix,
+  prefixUpperBound,
+} from "./rows.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { DueTimeHistogram, DueSpan } from "./due-span.ts";
-import type { RowTally } from "./row-tally.ts";
+import type { IncrementalRowAggregator } from "./row-tally.ts";
 
 /** The fields of a topic that its partitions use. */
-export interface PartitionTopic {
+export interface TopicInfoForPartition {
   readonly id: number;
   readonly name: string;
   readonly ref: TopicRef;
@@ -18,7 +23,7 @@ export interface PartitionTopic {
 export class Partition implements AlarmTarget {
   /** Called when `nextDue` has come. */
   onWake: (partition: Partition) => void = () => {};
-  readonly topic: PartitionTopic;
+  readonly topic: TopicInfoForPartition;
   readonly number: number;
   /** The priority of all events in the partition. Higher priorities are delivered first. */
   readonly priority: number;
@@ -51,18 +56,18 @@ export class Partition implements AlarmTarget {
   /** The state of each consumer group in this partition. */
   readonly positions = new Set<GroupPartitionState>();
   /** The counts of pending events by due time. They are built when they are first requested. */
-  dueTally: RowTally<DueSpan, DueTimeHistogram> | undefined;
+  dueTally: IncrementalRowAggregator<DueSpan, DueTimeHistogram> | undefined;
 
-  constructor(topic: PartitionTopic, number: number, priority = 0) {
+  constructor(topic: TopicInfoForPartition, number: number, priority = 0) {
     this.topic = topic;
     this.number = number;
     this.priority = priority;
     this.blocksPrefix = partitionBlocksPrefix(topic.id, number);
-    this.blocksEnd = prefixEnd(this.blocksPrefix);
+    this.blocksEnd = prefixUpperBound(this.blocksPrefix);
     this.duesPrefix = dueIndexPrefix(topic.id, number);
-    this.duesEnd = prefixEnd(this.duesPrefix);
-    this.firedPrefix = firedLogPrefix(topic.id, number);
-    this.firedEnd = prefixEnd(this.firedPrefix);
+    this.duesEnd = prefixUpperBound(this.duesPrefix);
+    this.firedPrefix = firedEventLogPrefix(topic.id, number);
+    this.firedEnd = prefixUpperBound(this.firedPrefix);
   }
 
   wake(): void {

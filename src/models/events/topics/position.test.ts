@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { decodePosition, encodePosition } from "./position.ts";
+import { decodeGroupPosition, encodeGroupPosition } from "./position.ts";
 
 const u48 = fc.nat({ max: 2 ** 48 - 1 });
 const plain = { noNullPrototype: true } as const;
@@ -11,16 +11,16 @@ const position = fc.record(
   plain,
 );
 
-test("decodePosition() gives back what encodePosition() wrote", () => {
+test("decodeGroupPosition() gives back what encodeGroupPosition() wrote", () => {
   fc.assert(
     fc.property(position, (each) => {
-      assert.deepEqual(decodePosition(encodePosition(each)), each);
+      assert.deepEqual(decodeGroupPosition(encodeGroupPosition(each)), each);
     }),
   );
 });
 
-test("encodePosition() writes the documented bytes", () => {
-  const bytes = encodePosition({
+test("encodeGroupPosition() writes the documented bytes", () => {
+  const bytes = encodeGroupPosition({
     sequence: 0x010203040506,
     offset: 2,
     offsetMin: 3,
@@ -31,16 +31,16 @@ test("encodePosition() writes the documented bytes", () => {
   assert.equal(bytes.toString("hex"), `${expected}01000000${"050000000000"}06000000`);
 });
 
-test("encodePosition() stores dueMinEnd only together with a minimum due time", () => {
+test("encodeGroupPosition() stores dueMinEnd only together with a minimum due time", () => {
   const start = { sequence: 9, offset: 8, offsetMin: 0, gaps: [{ sequence: 5, count: 6 }] };
   const byTime = { ...start, dueMin: 4, dueMinEnd: 2 ** 48 - 1 };
-  assert.deepEqual(decodePosition(encodePosition(byTime)), byTime);
-  const others = encodePosition({ ...start, dueMin: 0, dueMinEnd: 7 });
-  assert.deepEqual(decodePosition(others), { ...start, dueMin: 0 });
+  assert.deepEqual(decodeGroupPosition(encodeGroupPosition(byTime)), byTime);
+  const others = encodeGroupPosition({ ...start, dueMin: 0, dueMinEnd: 7 });
+  assert.deepEqual(decodeGroupPosition(others), { ...start, dueMin: 0 });
 });
 
-test("decodePosition() reads a view into larger bytes", () => {
-  const row = encodePosition({ sequence: 9, offset: 8, offsetMin: 0, dueMin: 0, gaps: [] });
+test("decodeGroupPosition() reads a view into larger bytes", () => {
+  const row = encodeGroupPosition({ sequence: 9, offset: 8, offsetMin: 0, dueMin: 0, gaps: [] });
   const larger = Buffer.concat([Buffer.alloc(5, 1), row, Buffer.alloc(5, 1)]);
-  assert.equal(decodePosition(larger.subarray(5, 5 + row.length)).sequence, 9);
+  assert.equal(decodeGroupPosition(larger.subarray(5, 5 + row.length)).sequence, 9);
 });

@@ -34,7 +34,7 @@ const GAPS_AT = 28;
 const GAP_BYTES = 10;
 const END_BYTES = 6;
 
-export function encodePosition(position: StoredGroupPosition): Buffer {
+export function encodeGroupPosition(position: StoredGroupPosition): Buffer {
   const { gaps, dueMin, dueMinEnd } = position;
   const end = GAPS_AT + GAP_BYTES * gaps.length;
   const hasEnd = dueMin > 0 && dueMinEnd !== undefined;
@@ -54,7 +54,7 @@ export function encodePosition(position: StoredGroupPosition): Buffer {
   return bytes;
 }
 
-export function decodePosition(value: Uint8Array): StoredGroupPosition {
+export function decodeGroupPosition(value: Uint8Array): StoredGroupPosition {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const gaps: UnfinishedSequenceRange[] = [];
   const end = GAPS_AT + GAP_BYTES * bytes.readUInt32LE(24);

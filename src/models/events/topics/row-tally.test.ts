@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { encodeKeyU32 } from "../../../base/key.ts";
-import { RowTally } from "./row-tally.ts";
+import { IncrementalRowAggregator } from "./row-tally.ts";
 
-test("RowTally counts each row once, whether it changes before or after the scan reaches it", () => {
+test("IncrementalRowAggregator counts each row once, whether it changes before or after the scan reaches it", () => {
   const store = new RowStore();
   const sums = { rows: 0, count: (_item: null, sign: number) => void (sums.rows += sign) };
-  const tally = new RowTally("a", () => null, sums);
+  const tally = new IncrementalRowAggregator("a", () => null, sums);
   const change = (number: number, sign: 1 | -1): void => {
     const key = `a${encodeKeyU32(number)}`;
     store.run((tx) => {

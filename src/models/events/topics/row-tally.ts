@@ -12,19 +12,19 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { prefixEnd } from "./rows.ts";
+import { prefixUpperBound } from "./rows.ts";
 
 /** The number of rows in one slice (about a millisecond of work). */
 const SLICE_ROWS = 1024;
 
 /** The direction of a change: 1 if an item was added, and -1 if it was removed. */
-export type ChangeSign = 1 | -1;
+export type AddOrRemoveSign = 1 | -1;
 
-export interface TallySums<Item> {
-  count(item: Item, sign: ChangeSign): void;
+export interface RowSumAccumulator<Item> {
+  count(item: Item, sign: AddOrRemoveSign): void;
 }
 
-export class RowTally<Item, Kept extends TallySums<Item>> {
+export class IncrementalRowAggregator<Item, Kept extends RowSumAccumulator<Item>> {
   readonly sums: Kept;
   readonly #end: Key;
   readonly #itemOf: (row: Row) => Item;
@@ -34,7 +34,7 @@ export class RowTally<Item, Kept extends TallySums<Item>> {
   constructor(prefix: Key, itemOf: (row: Row) => Item, sums: Kept) {
     this.sums = sums;
     this.#next = prefix;
-    this.#end = prefixEnd(prefix);
+    this.#end = prefixUpperBound(prefix);
     this.#itemOf = itemOf;
   }
 
@@ -58,7 +58,7 @@ export class RowTally<Item, Kept extends TallySums<Item>> {
   changed(
     tx: Transaction,
     row: { readonly key: Key; readonly item: Item },
-    sign: ChangeSign,
+    sign: AddOrRemoveSign,
   ): void {
     tx.onApplied(() => {
       if (this.#next === undefined || row.key < this.#next) this.sums.count(row.item, sign);

@@ -2,32 +2,32 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import {
-  blockKeyOffset,
+  firstOffsetFromBlockKey,
   partitionBlocksPrefix,
   catalogCountersKey,
   deadLetterKey,
   deadLettersPrefix,
   dedupPageKey,
-  dedupCoverageKey,
+  dedupIndexedOffsetKey,
   dedupSegmentKey,
-  dueKeyOffset,
-  dueKeyTime,
+  offsetFromDueIndexKey,
+  timeFromDueIndexKey,
   dueIndexPrefix,
-  firedKeySequence,
-  firedLogPrefix,
-  groupKey,
-  groupKeyName,
+  sequenceFromFiredLogKey,
+  firedEventLogPrefix,
+  groupRowKey,
+  nameFromGroupRowKey,
   encodeJsonRowValue,
-  partitionKey,
-  positionKey,
-  prefixEnd,
+  partitionRowKey,
+  groupPositionKey,
+  prefixUpperBound,
   readDeadLetterKey,
   decodeJsonRowValue,
   readRetryKey,
   retriesPrefix,
   retryKey,
   scheduleKey,
-  topicKey,
+  topicRowKey,
 } from "./rows.ts";
 
 const big = 2 ** 48 - 1;
@@ -35,19 +35,19 @@ const big = 2 ** 48 - 1;
 test("every kind of row has the number it always had", () => {
   const keys = [
     catalogCountersKey,
-    topicKey("t"),
-    partitionKey(1, 0),
+    topicRowKey("t"),
+    partitionRowKey(1, 0),
     partitionBlocksPrefix(1, 0),
     dueIndexPrefix(1, 0),
-    groupKey(1, "g"),
-    positionKey(1, 2, 0),
+    groupRowKey(1, "g"),
+    groupPositionKey(1, 2, 0),
     retriesPrefix(1, 2),
     deadLettersPrefix(1),
     scheduleKey(1, "s"),
     dedupSegmentKey(1),
     dedupPageKey(1, 0),
-    dedupCoverageKey(1, 0),
-    firedLogPrefix(1, 0),
+    dedupIndexedOffsetKey(1, 0),
+    firedEventLogPrefix(1, 0),
   ];
   const starts = keys.map((key) => `${key[0]}${key.charCodeAt(1)}`);
   assert.deepEqual(
@@ -57,11 +57,11 @@ test("every kind of row has the number it always had", () => {
 });
 
 test("keys decode to the values that they were built from", () => {
-  assert.equal(blockKeyOffset(partitionBlocksPrefix(7, 3) + encodeKeyU48(big)), big);
+  assert.equal(firstOffsetFromBlockKey(partitionBlocksPrefix(7, 3) + encodeKeyU48(big)), big);
   const due = dueIndexPrefix(7, 3) + encodeKeyU48(12) + encodeKeyU48(big);
-  assert.deepEqual([dueKeyTime(due), dueKeyOffset(due)], [12, big]);
-  assert.equal(firedKeySequence(firedLogPrefix(7, 3) + encodeKeyU48(5)), 5);
-  assert.equal(groupKeyName(groupKey(7, "Gruppe ü")), "Gruppe ü");
+  assert.deepEqual([timeFromDueIndexKey(due), offsetFromDueIndexKey(due)], [12, big]);
+  assert.equal(sequenceFromFiredLogKey(firedEventLogPrefix(7, 3) + encodeKeyU48(5)), 5);
+  assert.equal(nameFromGroupRowKey(groupRowKey(7, "Gruppe ü")), "Gruppe ü");
   const retry = retryKey(retriesPrefix(7, 8, 9), big, 10);
   assert.deepEqual(readRetryKey(retry), { partition: 9, retryAt: big, offset: 10 });
   const letter = deadLetterKey(7, 8, { partition: 9, offset: big });
@@ -82,12 +82,12 @@ test("keys sort by topic, partition and number, inside their prefix", () => {
   );
   assert.deepEqual(keys.toSorted(), keys);
   const prefix = partitionBlocksPrefix(1, 0);
-  const inside = keys.filter((key) => key >= prefix && key < prefixEnd(prefix));
+  const inside = keys.filter((key) => key >= prefix && key < prefixUpperBound(prefix));
   assert.deepEqual(inside, keys.slice(0, 2));
 });
 
 test("a group's key is never a prefix of another group's key", () => {
-  assert.ok(!groupKey(1, "ab").startsWith(groupKey(1, "a")));
+  assert.ok(!groupRowKey(1, "ab").startsWith(groupRowKey(1, "a")));
 });
 
 test("decodeJsonRowValue() gives back what encodeJsonRowValue() wrote, from a view, too", () => {

@@ -75,45 +75,45 @@ import type { TopicRef } from "../messages/topic-ref.ts";
 /** The first byte of every row key of the events model. */
 export const eventsPrefix: Key = "E";
 
-const kind = (number: number): Key => eventsPrefix + encodeKeyU8(number);
+const rowKindPrefix = (number: number): Key => eventsPrefix + encodeKeyU8(number);
 
-export const catalogCountersKey: Key = kind(0);
-export const topicPrefix: Key = kind(1);
-const partitionPrefix = kind(2);
-export const allBlocksPrefix: Key = kind(3);
-const duePrefix = kind(4);
-const groupPrefix = kind(5);
-const positionPrefix = kind(6);
-const retryPrefix = kind(7);
-const deadLetterPrefix = kind(8);
-const schedulePrefix = kind(9);
-export const dedupSegmentPrefix: Key = kind(10);
-const dedupPagePrefix = kind(11);
-export const dedupCoveragePrefix: Key = kind(12);
-const firedPrefix = kind(13);
-export const scopedTopicPrefix: Key = kind(14);
-export const deliverySecretKey: Key = kind(15);
-const leasePrefix = kind(16);
-const leftOutKind = kind(17);
-const parkedKind = kind(18);
-const ratePrefix = kind(19);
-const deadTimePrefix = kind(20);
-export const allHistoryNotesPrefix = kind(21);
-export const bulkTaskPrefix: Key = kind(22);
-export const webhookPrefix: Key = kind(23);
-const pastRunsKind = kind(24);
-const finishTimesKind = kind(25);
-const consumedKind = kind(26);
-const idChecksKind = kind(27);
-export const idUpgradeMarkerKey: Key = kind(28);
-const resultsKind = kind(29);
-export const batchPrefix: Key = kind(30);
-export const batchChildPrefix: Key = kind(31);
-const blockerKind = kind(32);
-const postponedKeyKind = kind(33);
-export const outboxPrefix: Key = kind(34);
-export const committedStepPrefix: Key = kind(35);
-export const bulkTaskProgressPrefix: Key = kind(36);
+export const catalogCountersKey: Key = rowKindPrefix(0);
+export const globalTopicRowPrefix: Key = rowKindPrefix(1);
+const partitionPrefix = rowKindPrefix(2);
+export const allBlocksPrefix: Key = rowKindPrefix(3);
+const duePrefix = rowKindPrefix(4);
+const groupPrefix = rowKindPrefix(5);
+const positionPrefix = rowKindPrefix(6);
+const retryPrefix = rowKindPrefix(7);
+const deadLetterPrefix = rowKindPrefix(8);
+const schedulePrefix = rowKindPrefix(9);
+export const dedupSegmentPrefix: Key = rowKindPrefix(10);
+const dedupPagePrefix = rowKindPrefix(11);
+export const dedupIndexedOffsetPrefix: Key = rowKindPrefix(12);
+const firedPrefix = rowKindPrefix(13);
+export const namespacedTopicPrefix: Key = rowKindPrefix(14);
+export const deliveryIdSecretKey: Key = rowKindPrefix(15);
+const leasePrefix = rowKindPrefix(16);
+const skippedEventKind = rowKindPrefix(17);
+const parkedKind = rowKindPrefix(18);
+const ratePrefix = rowKindPrefix(19);
+const deadTimePrefix = rowKindPrefix(20);
+export const allHistoryNotesPrefix = rowKindPrefix(21);
+export const bulkTaskPrefix: Key = rowKindPrefix(22);
+export const webhookPrefix: Key = rowKindPrefix(23);
+const pastRunsKind = rowKindPrefix(24);
+const finishTimesKind = rowKindPrefix(25);
+const consumedKind = rowKindPrefix(26);
+const idChecksKind = rowKindPrefix(27);
+export const dedupIdUpgradeMarkerKey: Key = rowKindPrefix(28);
+const resultsKind = rowKindPrefix(29);
+export const jobBatchRowPrefix: Key = rowKindPrefix(30);
+export const jobBatchChildRowPrefix: Key = rowKindPrefix(31);
+const blockerKind = rowKindPrefix(32);
+const postponedKeyKind = rowKindPrefix(33);
+export const outboxPrefix: Key = rowKindPrefix(34);
+export const committedTxStepRowPrefix: Key = rowKindPrefix(35);
+export const bulkTaskProgressPrefix: Key = rowKindPrefix(36);
 
 /** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -125,10 +125,10 @@ export const perTopicPrefixes: readonly Key[] = [
   retryPrefix,
   deadLetterPrefix,
   schedulePrefix,
-  dedupCoveragePrefix,
+  dedupIndexedOffsetPrefix,
   firedPrefix,
   leasePrefix,
-  leftOutKind,
+  skippedEventKind,
   parkedKind,
   ratePrefix,
   deadTimePrefix,
@@ -139,19 +139,21 @@ export const perTopicPrefixes: readonly Key[] = [
   consumedKind,
   idChecksKind,
   resultsKind,
-  batchChildPrefix,
+  jobBatchChildRowPrefix,
   blockerKind,
   postponedKeyKind,
   bulkTaskProgressPrefix,
 ];
 
 /** The row kinds that belong to a partition, each with the position of its number in the key. */
-export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
-  ...[partitionPrefix, allBlocksPrefix, duePrefix, dedupCoveragePrefix, firedPrefix].map((each) => {
-    return [each, 6] as const;
-  }),
+export const partitionOffsetByRowPrefix: ReadonlyMap<Key, number> = new Map([
+  ...[partitionPrefix, allBlocksPrefix, duePrefix, dedupIndexedOffsetPrefix, firedPrefix].map(
+    (each) => {
+      return [each, 6] as const;
+    },
+  ),
   ...[finishTimesKind, consumedKind, idChecksKind, resultsKind].map((each) => [each, 6] as const),
-  ...[positionPrefix, retryPrefix, deadLetterPrefix, leasePrefix, leftOutKind, parkedKind].map(
+  ...[positionPrefix, retryPrefix, deadLetterPrefix, leasePrefix, skippedEventKind, parkedKind].map(
     (each) => [each, 10] as const,
   ),
 ]);
@@ -159,31 +161,32 @@ export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
 /** The length of a partition's key prefix: row kind, topic id and partition. */
 const PARTITION_KEY_LENGTH = 2 + 4 + 2;
 /** The length of a group's key prefix: row kind, topic id and group id. */
-export const GROUP_PREFIX_LENGTH = 2 + 4 + 4;
+export const GROUP_KEY_PREFIX_BYTES = 2 + 4 + 4;
 
 /** Returns the smallest key that sorts after every key with this prefix. */
-export function prefixEnd(prefix: Key): Key {
+export function prefixUpperBound(prefix: Key): Key {
   return keyAfterPrefix(prefix) as Key;
 }
 
-export function topicKey(topic: TopicRef): Key {
+export function topicRowKey(topic: TopicRef): Key {
   if (topicRefNamespaceId(topic) === GLOBAL_TOPIC_NAMESPACE_ID)
-    return topicPrefix + encodeKeyText(topicRefName(topic));
+    return globalTopicRowPrefix + encodeKeyText(topicRefName(topic));
   return (
-    scopedTopicPrefix +
+    namespacedTopicPrefix +
     encodeKeyU32(topicRefNamespaceId(topic)) +
     encodeKeyText(topicRefName(topic))
   );
 }
 
 /** Decodes the key of a topic's row. */
-export function readTopicKey(key: Key): TopicRef {
-  if (key.startsWith(topicPrefix)) return readKeyText(key, topicPrefix.length).text;
-  const at = scopedTopicPrefix.length;
+export function decodeTopicRowKey(key: Key): TopicRef {
+  if (key.startsWith(globalTopicRowPrefix))
+    return readKeyText(key, globalTopicRowPrefix.length).text;
+  const at = namespacedTopicPrefix.length;
   return topicRef(readKeyU32(key, at), readKeyText(key, at + 4).text);
 }
 
-export function partitionKey(topicId: number, partition: number): Key {
+export function partitionRowKey(topicId: number, partition: number): Key {
   return partitionPrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
@@ -193,7 +196,7 @@ export function partitionBlocksPrefix(topicId: number, partition: number): Key {
 }
 
 /** Returns the first offset of the block with this key. */
-export function blockKeyOffset(key: Key): number {
+export function firstOffsetFromBlockKey(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }
 
@@ -203,17 +206,17 @@ export function dueIndexPrefix(topicId: number, partition: number): Key {
 }
 
 /** Reads the due time from the key of a due index row. */
-export function dueKeyTime(key: Key): number {
+export function timeFromDueIndexKey(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }
 
 /** Reads the first event's offset from the key of a due index row. */
-export function dueKeyOffset(key: Key): number {
+export function offsetFromDueIndexKey(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH + 6);
 }
 
 /** Returns the topic id of the schedule with this key. */
-export function scheduleKeyTopic(key: Key): number {
+export function topicIdFromScheduleKey(key: Key): number {
   return readKeyU32(key, 2);
 }
 
@@ -222,30 +225,30 @@ export function groupsPrefix(topicId: number): Key {
   return groupPrefix + encodeKeyU32(topicId);
 }
 
-export function groupKey(topicId: number, group: string): Key {
+export function groupRowKey(topicId: number, group: string): Key {
   return groupsPrefix(topicId) + encodeKeyText(group);
 }
 
 /** Returns the name of the group with this key. */
-export function groupKeyName(key: Key): string {
+export function nameFromGroupRowKey(key: Key): string {
   return readKeyText(key, 2 + 4).text;
 }
 
-export function webhookKey(topicId: number, group: string): Key {
+export function webhookRowKey(topicId: number, group: string): Key {
   return webhookPrefix + encodeKeyU32(topicId) + encodeKeyText(group);
 }
 
-export function readWebhookKey(key: Key): { topicId: number; name: string } {
-  return { topicId: readKeyU32(key, 2), name: groupKeyName(key) };
+export function decodeWebhookRowKey(key: Key): { topicId: number; name: string } {
+  return { topicId: readKeyU32(key, 2), name: nameFromGroupRowKey(key) };
 }
 
 /** Returns the key prefix of the group's positions. */
-export function positionsPrefix(topicId: number, groupId: number): Key {
+export function groupPositionsPrefix(topicId: number, groupId: number): Key {
   return positionPrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
-export function positionKey(topicId: number, groupId: number, partition: number): Key {
-  return positionsPrefix(topicId, groupId) + encodeKeyU16(partition);
+export function groupPositionKey(topicId: number, groupId: number, partition: number): Key {
+  return groupPositionsPrefix(topicId, groupId) + encodeKeyU16(partition);
 }
 
 /** Returns the key prefix of the group's retries, in one partition or in all. */
@@ -262,8 +265,8 @@ export function readRetryKey(key: Key): { partition: number; retryAt: number; of
   };
 }
 
-export function retryKey(retriesOfPartition: Key, retryAt: number, offset: number): Key {
-  return retriesOfPartition + encodeKeyU48(retryAt) + encodeKeyU48(offset);
+export function retryKey(partitionRetriesPrefix: Key, retryAt: number, offset: number): Key {
+  return partitionRetriesPrefix + encodeKeyU48(retryAt) + encodeKeyU48(offset);
 }
 
 /** Returns the key prefix of the topic's dead letters, for one group or for all. */
@@ -293,7 +296,7 @@ export function readDeadLetterKey(key: Key): {
 }
 
 /** Returns the key prefix of the topic's retries, parked events or dead letters, for all groups. */
-export function failedRowsPrefix(rows: "retries" | "parked" | "dead", topicId: number): Key {
+export function failedEventRowsPrefix(rows: "retries" | "parked" | "dead", topicId: number): Key {
   const prefixes = { retries: retryPrefix, parked: parkedKind, dead: deadLetterPrefix };
   return prefixes[rows] + encodeKeyU32(topicId);
 }
@@ -317,12 +320,12 @@ export function scheduleKey(topicId: number, name: string): Key {
   return schedulesPrefix(topicId) + encodeKeyText(name);
 }
 
-export function scheduleKeyName(key: Key): string {
+export function nameFromScheduleKey(key: Key): string {
   return readKeyText(key, 6).text;
 }
 
 /** Returns the key prefix of the past runs of the schedule with this key. */
-export function pastRunsPrefix(schedule: Key): Key {
+export function schedulePastRunsPrefix(schedule: Key): Key {
   return pastRunsKind + schedule.slice(schedulePrefix.length);
 }
 
@@ -339,28 +342,28 @@ export function dedupPageKey(segmentId: number, page: number): Key {
   return dedupPagesPrefix(segmentId) + encodeKeyU32(page);
 }
 
-export function dedupCoverageKey(topicId: number, partition: number): Key {
-  return dedupCoveragePrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
+export function dedupIndexedOffsetKey(topicId: number, partition: number): Key {
+  return dedupIndexedOffsetPrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
-export function finishTimesPrefix(topicId: number, partition: number): Key {
+export function eventFinishTimesPrefix(topicId: number, partition: number): Key {
   return finishTimesKind + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
-export function consumedUntilKey(topicId: number, partition: number): Key {
+export function consumedWatermarkKey(topicId: number, partition: number): Key {
   return consumedKind + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
-export function idBlockChecksPrefix(topicId: number, partition: number): Key {
+export function idOnlyBlockRecheckPrefix(topicId: number, partition: number): Key {
   return idChecksKind + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
-export function resultKey(topicId: number, partition: number, offset: number): Key {
+export function eventResultKey(topicId: number, partition: number, offset: number): Key {
   return resultsKind + encodeKeyU32(topicId) + encodeKeyU16(partition) + encodeKeyU48(offset);
 }
 
 /** Reads the offset from the last six bytes of a key. */
-export function readTrailingKeyOffset(key: Key): number {
+export function eventOffsetFromKeySuffix(key: Key): number {
   return readKeyU48(key, key.length - 6);
 }
 
@@ -370,8 +373,8 @@ export function leasesPrefix(topicId: number, groupId: number, partition?: numbe
   return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
-export function leaseKey(leasesOfPartition: Key, offset: number): Key {
-  return leasesOfPartition + encodeKeyU48(offset);
+export function leaseKey(partitionLeasesPrefix: Key, offset: number): Key {
+  return partitionLeasesPrefix + encodeKeyU48(offset);
 }
 
 export function readLeaseKey(key: Key): { partition: number; offset: number } {
@@ -380,18 +383,18 @@ export function readLeaseKey(key: Key): { partition: number; offset: number } {
 
 /** Returns the key prefix of the events that the group skips, in one partition or in all. */
 export function skippedEventsPrefix(topicId: number, groupId: number, partition?: number): Key {
-  const prefix = leftOutKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
+  const prefix = skippedEventKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
   return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
 /** Returns the key prefix of the group's parked events, in one partition or in all. */
-export function parkedPrefix(topicId: number, groupId: number, partition?: number): Key {
+export function parkedEventsPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = parkedKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
   return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
 /** Returns the key prefix of the recent starts that count toward the group's rate limits. */
-export function rateWindowsPrefix(topicId: number, groupId: number): Key {
+export function rateLimitWindowsPrefix(topicId: number, groupId: number): Key {
   return ratePrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
@@ -399,7 +402,11 @@ export function rateWindowsPrefix(topicId: number, groupId: number): Key {
  * Returns the key prefix of the rows that record which dead letters block their keys, in one
  * partition or in all.
  */
-export function blockersPrefix(topicId: number, groupId: number, partition?: number): Key {
+export function blockingDeadLettersPrefix(
+  topicId: number,
+  groupId: number,
+  partition?: number,
+): Key {
   const prefix = blockerKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
   return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
@@ -412,7 +419,7 @@ export function blockerKeyToDeadLetterKey(blocker: Key): Key {
   return deadLetterPrefix + blocker.slice(blockerKind.length);
 }
 
-export function postponedKeysPrefix(topicId: number, groupId: number): Key {
+export function postponedEventKeysPrefix(topicId: number, groupId: number): Key {
   return postponedKeyKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
@@ -432,11 +439,11 @@ export function decodeJsonRowValue<T>(value: Uint8Array): T {
 }
 
 /** Returns the key prefix of the partition's fired log. */
-export function firedLogPrefix(topicId: number, partition: number): Key {
+export function firedEventLogPrefix(topicId: number, partition: number): Key {
   return firedPrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
 /** Returns the first sequence number of the fired log row with this key. */
-export function firedKeySequence(key: Key): number {
+export function sequenceFromFiredLogKey(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }

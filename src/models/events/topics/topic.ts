@@ -198,8 +198,8 @@ export class Topic {
   /** Returns the number of the first partition for this priority, or -1 if it has none yet. */
   firstPartition(priority: number): number {
     if (priority === 0) return 0;
-    const place = this.priorities.indexOf(priority);
-    return place < 0 ? -1 : (place + 1) * this.settings.partitions;
+    const priorityIndex = this.priorities.indexOf(priority);
+    return priorityIndex < 0 ? -1 : (priorityIndex + 1) * this.settings.partitions;
   }
 
   /**

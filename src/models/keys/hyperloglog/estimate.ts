@@ -1,9 +1,9 @@
 /** Otmar Ertl's improved estimator for HyperLogLog, which Redis uses since version 5. */
 
-export const INDEX_BITS = 14;
-export const REGISTER_COUNT = 2 ** INDEX_BITS;
+export const REGISTER_INDEX_BITS = 14;
+export const REGISTER_COUNT = 2 ** REGISTER_INDEX_BITS;
 /** The bits of a hash in which zeros are counted. */
-export const RANK_BITS = 64 - INDEX_BITS;
+export const HASH_RANK_BITS = 64 - REGISTER_INDEX_BITS;
 
 /**
  * Estimates the number of distinct elements. `histogram[v]` is the number of registers with value
@@ -11,8 +11,8 @@ export const RANK_BITS = 64 - INDEX_BITS;
  */
 export function estimateCardinality(histogram: Uint32Array): number {
   const share = (rank: number): number => (histogram[rank] as number) / REGISTER_COUNT;
-  let sum = REGISTER_COUNT * tau(1 - share(RANK_BITS + 1));
-  for (let rank = RANK_BITS; rank > 0; rank--) sum = (sum + (histogram[rank] as number)) / 2;
+  let sum = REGISTER_COUNT * tau(1 - share(HASH_RANK_BITS + 1));
+  for (let rank = HASH_RANK_BITS; rank > 0; rank--) sum = (sum + (histogram[rank] as number)) / 2;
   sum += REGISTER_COUNT * sigma(share(0));
   return Math.round(((Math.LOG2E / 2) * REGISTER_COUNT ** 2) / sum);
 }

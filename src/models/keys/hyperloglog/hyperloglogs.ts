@@ -2,16 +2,21 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { keyTypes, stringValue } from "../header.ts";
-import { notifyKeyChanged, findHeaderForWrite, putHeader, requireType } from "../keys.ts";
-import type { KeyContext } from "../keys.ts";
+import { keyTypeCodes, stringValueFromHeader } from "../header.ts";
+import {
+  notifyKeyChanged,
+  findHeaderForWrite,
+  putHeaderReturningBody,
+  requireKeyType,
+} from "../keys.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { getString } from "../strings.ts";
 import { HyperLogLogSketch } from "./sketch.ts";
 
 /** Implements PFADD. Returns whether the key has changed. */
 export function addToSketch(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, elements }: { readonly key: Key; readonly elements: readonly Uint8Array[] },
 ): boolean {
   const change = (sketch: HyperLogLogSketch) =>
@@ -23,14 +28,18 @@ export function addToSketch(
  * Implements PFCOUNT. Unlike Redis, it does not cache the count in the key, so it needs no write
  * access.
  */
-export function countSketches(view: ReadView, keys: KeyContext, names: readonly Key[]): number {
+export function estimateUnionCardinality(
+  view: ReadView,
+  keys: KeyOperationContext,
+  names: readonly Key[],
+): number {
   return unionOf(view, keys, names).count();
 }
 
 /** Implements PFMERGE. */
 export function mergeSketches(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, sources }: { readonly key: Key; readonly sources: readonly Key[] },
 ): void {
   const change = (sketch: HyperLogLogSketch): boolean => {
@@ -42,7 +51,7 @@ export function mergeSketches(
 
 function unionOf(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   [first, ...others]: readonly Key[],
 ): HyperLogLogSketch {
   const union = new HyperLogLogSketch(
@@ -54,16 +63,22 @@ function unionOf(
 
 function update(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, change }: { readonly key: Key; readonly change: (sketch: HyperLogLogSketch) => boolean },
 ): boolean {
   const before = findHeaderForWrite(tx, keys, key);
-  const type = keyTypes.string;
-  requireType(before, type);
-  const sketch = new HyperLogLogSketch(before && stringValue(before));
+  const type = keyTypeCodes.string;
+  requireKeyType(before, type);
+  const sketch = new HyperLogLogSketch(before && stringValueFromHeader(before));
   if (!change(sketch) && before !== undefined) return false;
   const value = sketch.encode();
-  putHeader(tx, keys, { key, type, before, expiry: "keep", bodyBytes: value.length }).set(value);
+  putHeaderReturningBody(tx, keys, {
+    key,
+    type,
+    before,
+    expiry: "keep",
+    bodyBytes: value.length,
+  }).set(value);
   notifyKeyChanged(tx, keys, { event: "pfadd", key });
   return true;
 }

@@ -7,8 +7,13 @@
  *              00nnnnnn, 01nnnnnn nnnnnnnn   n empty registers
  *              1vvvvvnn                      n registers with the value v
  */
-import { KeyError } from "../key-error.ts";
-import { estimateCardinality, INDEX_BITS, RANK_BITS, REGISTER_COUNT } from "./estimate.ts";
+import { KeyCommandError } from "../key-error.ts";
+import {
+  estimateCardinality,
+  REGISTER_INDEX_BITS,
+  HASH_RANK_BITS,
+  REGISTER_COUNT,
+} from "./estimate.ts";
 import { murmur64 } from "./murmur64.ts";
 
 const HEADER_BYTES = 16;
@@ -31,7 +36,7 @@ export class HyperLogLogSketch {
     const body = value.subarray(HEADER_BYTES);
     const isKnown = value[4] === 1 || (value[4] === 0 && body.length === DENSE_BYTES);
     if (value.length < HEADER_BYTES || value.toString("latin1", 0, 4) !== "HYLL" || !isKnown) {
-      throw new KeyError("WRONGTYPE Key is not a valid HyperLogLog string value.");
+      throw new KeyCommandError("WRONGTYPE Key is not a valid HyperLogLog string value.");
     }
     this.#registers = value[4] === 0 ? Buffer.from(body) : decodeRuns(body);
   }
@@ -39,10 +44,10 @@ export class HyperLogLogSketch {
   /** Adds an element. Returns whether a register has changed. */
   add(element: Uint8Array): boolean {
     const { high, low } = murmur64(element, SEED);
-    const rest = low >>> INDEX_BITS;
-    let zeros = RANK_BITS;
+    const rest = low >>> REGISTER_INDEX_BITS;
+    let zeros = HASH_RANK_BITS;
     if (rest !== 0) zeros = trailingZeros(rest);
-    else if (high !== 0) zeros = 32 - INDEX_BITS + trailingZeros(high);
+    else if (high !== 0) zeros = 32 - REGISTER_INDEX_BITS + trailingZeros(high);
     return this.#raise(low & (REGISTER_COUNT - 1), zeros + 1);
   }
 
@@ -140,7 +145,8 @@ function decodeRuns(runs: Buffer): number[] {
       for (let left = code & 3; left >= 0; left--) registers.push((index++ << 6) | rank);
     }
   }
-  if (index !== REGISTER_COUNT) throw new KeyError("INVALIDOBJ Corrupted HLL object detected");
+  if (index !== REGISTER_COUNT)
+    throw new KeyCommandError("INVALIDOBJ Corrupted HLL object detected");
   return registers;
 }
 

@@ -14,9 +14,9 @@ import { joinKey, encodeKeyU32, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Collection } from "../collection.ts";
-import { corruptListError, PieceTree } from "./piece-tree.ts";
-import type { ListPiece, ListIndexRange } from "./piece-tree.ts";
+import type { CollectionKeyHandle } from "../collection.ts";
+import { corruptListError, ListRunTree } from "./piece-tree.ts";
+import type { ListElementRun, ListIndexRange } from "./piece-tree.ts";
 
 /**
  * The number of positions in a lane (an independently numbered range of element rows), chosen to
@@ -33,13 +33,13 @@ const POINT_DELETES_MAX = 64;
 
 export class List {
   readonly #view: ReadView;
-  readonly #collection: Collection;
-  readonly #pieces: PieceTree;
+  readonly #collection: CollectionKeyHandle;
+  readonly #pieces: ListRunTree;
 
-  constructor(view: ReadView, collection: Collection) {
+  constructor(view: ReadView, collection: CollectionKeyHandle) {
     this.#view = view;
     this.#collection = collection;
-    this.#pieces = new PieceTree(view, collection.prefix, collection.state);
+    this.#pieces = new ListRunTree(view, collection.prefix, collection.state);
   }
 
   get length(): number {
@@ -110,7 +110,7 @@ export class List {
     this.#collection.save(tx, event);
   }
 
-  #allocate(index: number, count: number): ListPiece {
+  #allocate(index: number, count: number): ListElementRun {
     const isAtEnd = index === 0 || index === this.length;
     if (index > 0) {
       const { piece, offset } = this.#pieces.find(index - 1);
@@ -125,7 +125,7 @@ export class List {
     return { count, id: this.#pieces.newId(), start: POSITIONS / 2 };
   }
 
-  #isFree({ id, start }: ListPiece): boolean {
+  #isFree({ id, start }: ListElementRun): boolean {
     return this.#view.get(this.#row(id, start)) === undefined;
   }
 
@@ -149,8 +149,8 @@ export function elementKeySuffix(lane: number, position: number): Key {
  * Merges the pieces (runs of consecutive elements) that have the same lane id into one range of
  * rows, from the first piece to the last.
  */
-function byLane(pieces: readonly ListPiece[]): readonly ListPiece[] {
-  const lanes = new Map<number, ListPiece>();
+function byLane(pieces: readonly ListElementRun[]): readonly ListElementRun[] {
+  const lanes = new Map<number, ListElementRun>();
   for (const { count, id, start } of pieces) {
     const first = lanes.get(id)?.start ?? start;
     lanes.set(id, { count: start + count - first, id, start: first });

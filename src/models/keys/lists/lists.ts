@@ -2,10 +2,10 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Collection } from "../collection.ts";
-import { keyTypes } from "../header.ts";
-import { KeyError, noSuchKeyMessage } from "../key-error.ts";
-import type { KeyContext } from "../keys.ts";
+import { CollectionKeyHandle } from "../collection.ts";
+import { keyTypeCodes } from "../header.ts";
+import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import { List } from "./list.ts";
 import type { ListIndexRange } from "./piece-tree.ts";
@@ -24,7 +24,7 @@ interface Element {
   readonly value: Uint8Array;
 }
 
-const type = keyTypes.list;
+const type = keyTypeCodes.list;
 /** An upper bound on the size of a new list's header, excluding its key. */
 const NEW_HEADER_BYTES = 128;
 /**
@@ -34,14 +34,14 @@ const NEW_HEADER_BYTES = 128;
 const GAP_BYTES = 192;
 
 /** Implements LLEN. */
-export function listLength(view: ReadView, keys: KeyContext, key: Key): number {
-  return Collection.read(view, keys, { key, type })?.count ?? 0;
+export function listLength(view: ReadView, keys: KeyOperationContext, key: Key): number {
+  return CollectionKeyHandle.read(view, keys, { key, type })?.count ?? 0;
 }
 
 /** Implements LINDEX. */
 export function getElement(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, index }: { readonly key: Key; readonly index: number },
 ): Uint8Array | undefined {
   const list = readList(view, keys, key);
@@ -50,7 +50,11 @@ export function getElement(
 }
 
 /** Implements LRANGE. */
-export function getElements(view: ReadView, keys: KeyContext, range: ListRange): Uint8Array[] {
+export function getElements(
+  view: ReadView,
+  keys: KeyOperationContext,
+  range: ListRange,
+): Uint8Array[] {
   const list = readList(view, keys, range.key);
   return list === undefined ? [] : collect(list, spanIn(list, range), false);
 }
@@ -68,9 +72,9 @@ export interface ListSearchRequest {
 }
 
 /** Implements LPOS. Returns the indexes of the matches. */
-export function findElements(
+export function findElementIndexes(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   search: ListSearchRequest & Element,
 ): number[] {
   const list = readList(view, keys, search.key);
@@ -89,7 +93,11 @@ export interface ListPushRequest {
 }
 
 /** Implements LPUSH, RPUSH, LPUSHX and RPUSHX. Returns the new length. */
-export function pushElements(tx: Transaction, keys: KeyContext, push: ListPushRequest): number {
+export function pushElements(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  push: ListPushRequest,
+): number {
   const list = openList(tx, keys, push.key);
   if (push.values.length > 0 && (list.length > 0 || push.onlyIfExists !== true)) {
     pushTo(tx, list, push);
@@ -100,7 +108,7 @@ export function pushElements(tx: Transaction, keys: KeyContext, push: ListPushRe
 /** Implements LPOP and RPOP. Returns undefined if the key does not exist. */
 export function popElements(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, end, count }: { readonly key: Key; readonly end: ListEnd; readonly count: number },
 ): Uint8Array[] | undefined {
   const list = findList(tx, keys, key);
@@ -123,7 +131,7 @@ export interface ListMoveRequest {
 /** Implements LMOVE. Returns the moved element, or undefined if the source does not exist. */
 export function moveElement(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   move: ListMoveRequest,
 ): Uint8Array | undefined {
   const { destination: key } = move;
@@ -144,13 +152,13 @@ export function moveElement(
 /** Implements LSET. */
 export function setElement(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, index, value }: Element & { readonly index: number },
 ): void {
   const list = findList(tx, keys, key);
-  if (list === undefined) throw new KeyError(noSuchKeyMessage);
+  if (list === undefined) throw new KeyCommandError(noSuchKeyMessage);
   const at = indexIn(list, index);
-  if (at === undefined) throw new KeyError("ERR index out of range");
+  if (at === undefined) throw new KeyCommandError("ERR index out of range");
   list.set(tx, at, value);
   list.save(tx, "lset");
 }
@@ -161,7 +169,7 @@ export function setElement(
  */
 export function insertElement(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   insertion: Element & { readonly pivot: Uint8Array; readonly isAfter: boolean },
 ): number {
   const list = findList(tx, keys, insertion.key);
@@ -178,7 +186,7 @@ export function insertElement(
  */
 export function removeElements(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, value, count }: Element & { readonly count: number },
 ): number {
   const list = findList(tx, keys, key);
@@ -205,7 +213,7 @@ export function removeElements(
 }
 
 /** Implements LTRIM. Keeps only the range. */
-export function trimList(tx: Transaction, keys: KeyContext, range: ListRange): void {
+export function trimList(tx: Transaction, keys: KeyOperationContext, range: ListRange): void {
   const list = findList(tx, keys, range.key);
   if (list === undefined) return;
   const { from, to } = spanIn(list, range);
@@ -214,18 +222,18 @@ export function trimList(tx: Transaction, keys: KeyContext, range: ListRange): v
   list.save(tx, "ltrim");
 }
 
-export function readList(view: ReadView, keys: KeyContext, key: Key): List | undefined {
-  const collection = Collection.read(view, keys, { key, type });
+export function readList(view: ReadView, keys: KeyOperationContext, key: Key): List | undefined {
+  const collection = CollectionKeyHandle.read(view, keys, { key, type });
   return collection && new List(view, collection);
 }
 
-function findList(tx: Transaction, keys: KeyContext, key: Key): List | undefined {
-  const collection = Collection.find(tx, keys, { key, type });
+function findList(tx: Transaction, keys: KeyOperationContext, key: Key): List | undefined {
+  const collection = CollectionKeyHandle.find(tx, keys, { key, type });
   return collection && new List(tx, collection);
 }
 
-function openList(tx: Transaction, keys: KeyContext, key: Key): List {
-  return new List(tx, Collection.open(tx, keys, { key, type }));
+function openList(tx: Transaction, keys: KeyOperationContext, key: Key): List {
+  return new List(tx, CollectionKeyHandle.open(tx, keys, { key, type }));
 }
 
 function pushTo(tx: Transaction, list: List, { end, values }: ListPushRequest): void {

@@ -21,7 +21,7 @@ const ENTRIES_MAX = 16;
 const ENTRY_BYTES = 16;
 const ROOT_AT = 7;
 
-export interface ListPiece {
+export interface ListElementRun {
   readonly count: number;
   /**
    * In a leaf, the id in the elements' row keys (their lane; see list.ts). In an inner node, the id
@@ -31,7 +31,7 @@ export interface ListPiece {
   readonly start: number;
 }
 
-type Entries = readonly ListPiece[];
+type Entries = readonly ListElementRun[];
 
 /** Indexes of elements: from <= index < to. */
 export interface ListIndexRange {
@@ -41,11 +41,11 @@ export interface ListIndexRange {
 
 interface Splice extends ListIndexRange {
   /** The piece to insert. It may be set only if the index range to remove is empty. */
-  readonly inserted: ListPiece | undefined;
-  readonly removed: ListPiece[];
+  readonly inserted: ListElementRun | undefined;
+  readonly removed: ListElementRun[];
 }
 
-export class PieceTree {
+export class ListRunTree {
   readonly #view: ReadView;
   readonly #prefix: Key;
   #height: number;
@@ -70,7 +70,7 @@ export class PieceTree {
   /**
    * Returns the piece that contains the element at `index`, and the element's offset in that piece.
    */
-  find(index: number): { readonly piece: ListPiece; readonly offset: number } {
+  find(index: number): { readonly piece: ListElementRun; readonly offset: number } {
     let entries = this.#root;
     let offset = index;
     for (let height = this.#height, at = 0; ;) {
@@ -86,7 +86,10 @@ export class PieceTree {
   }
 
   /** Yields all pieces in order, with undefined in the place of each missing node. */
-  *remainingPieces(entries = this.#root, height = this.#height): Generator<ListPiece | undefined> {
+  *remainingPieces(
+    entries = this.#root,
+    height = this.#height,
+  ): Generator<ListElementRun | undefined> {
     if (height === 0) return yield* entries;
     for (const { id } of entries) {
       if (this.#view.get(this.#prefix + encodeKeyU48(id)) === undefined) yield undefined;
@@ -94,13 +97,13 @@ export class PieceTree {
     }
   }
 
-  insert(index: number, inserted: ListPiece): void {
+  insert(index: number, inserted: ListElementRun): void {
     this.#spliceRoot({ from: index, to: index, inserted, removed: [] });
   }
 
   /** Removes the elements in an index range, and returns their pieces in order. */
-  remove({ from, to }: ListIndexRange): readonly ListPiece[] {
-    const removed: ListPiece[] = [];
+  remove({ from, to }: ListIndexRange): readonly ListElementRun[] {
+    const removed: ListElementRun[] = [];
     this.#spliceRoot({ from, to, inserted: undefined, removed });
     return removed;
   }
@@ -135,9 +138,9 @@ export class PieceTree {
   }
 
   #splice(entries: Entries, height: number, splice: Splice): Entries {
-    if (height === 0) return splicePieces(entries, splice);
+    if (height === 0) return spliceRuns(entries, splice);
     const { inserted, removed } = splice;
-    const result: ListPiece[] = [];
+    const result: ListElementRun[] = [];
     let { from, to } = splice;
     for (const entry of entries) {
       // An insertion between two nodes goes to the end of the first.
@@ -182,8 +185,8 @@ export function corruptListError(reason: string): CronosError {
   return new CronosError("CORRUPTION", `Cannot read a list: ${reason}`);
 }
 
-function splicePieces(pieces: Entries, splice: Splice): Entries {
-  const result: ListPiece[] = [];
+function spliceRuns(pieces: Entries, splice: Splice): Entries {
+  const result: ListElementRun[] = [];
   let { from, to, inserted } = splice;
   for (const { count, id, start } of pieces) {
     const cutFrom = Math.min(Math.max(from, 0), count);
@@ -205,7 +208,7 @@ function splicePieces(pieces: Entries, splice: Splice): Entries {
 }
 
 /** Appends a piece, merging it into the last piece if the two are contiguous. */
-function append(pieces: ListPiece[], piece: ListPiece): void {
+function append(pieces: ListElementRun[], piece: ListElementRun): void {
   const last = pieces.at(-1);
   if (last?.id === piece.id && last.start + last.count === piece.start) {
     pieces[pieces.length - 1] = { count: last.count + piece.count, id: last.id, start: last.start };
@@ -213,7 +216,7 @@ function append(pieces: ListPiece[], piece: ListPiece): void {
 }
 
 function decode(bytes: Buffer, from: number): Entries {
-  const entries: ListPiece[] = [];
+  const entries: ListElementRun[] = [];
   for (let at = from; at < bytes.length; at += ENTRY_BYTES) {
     const count = bytes.readUIntLE(at, 6);
     entries.push({ count, id: bytes.readUIntLE(at + 6, 6), start: bytes.readInt32LE(at + 12) });

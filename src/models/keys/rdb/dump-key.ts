@@ -5,20 +5,20 @@
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Collection } from "../collection.ts";
-import { listFields } from "../hashes.ts";
-import { keyTypes, stringValue } from "../header.ts";
+import { CollectionKeyHandle } from "../collection.ts";
+import { listHashFields } from "../hashes.ts";
+import { keyTypeCodes, stringValueFromHeader } from "../header.ts";
 import { keyTypeInfoOfHeader } from "../key-types.ts";
-import { readHeader } from "../keys.ts";
-import type { KeyContext } from "../keys.ts";
+import { readHeaderAndRecordHit } from "../keys.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { List } from "../lists/list.ts";
 import { readSet } from "../sets/sets.ts";
 import { readSortedSet } from "../sorted/sorted-sets.ts";
 import { Stream } from "../streams/stream.ts";
-import { withFooter } from "./payload-footer.ts";
+import { appendDumpFooter } from "./payload-footer.ts";
 import { RdbOutput } from "./rdb-output.ts";
 import { rdbTypes } from "./value-parts.ts";
-import { writeStream } from "./write-stream.ts";
+import { writeRdbStreamValue } from "./write-stream.ts";
 
 /**
  * The RDB version of dumps. Redis 5 can read version 9; only streams need a newer one (Redis 7),
@@ -29,18 +29,21 @@ const STREAM_VERSION = 10;
 /** The number of hash fields read at a time. It is small because each field may have megabytes. */
 const PAGE_FIELDS = 16;
 
-export function dumpKey(view: ReadView, keys: KeyContext, key: Key): Buffer | undefined {
-  const header = readHeader(view, keys, key);
+export function dumpKey(view: ReadView, keys: KeyOperationContext, key: Key): Buffer | undefined {
+  const header = readHeaderAndRecordHit(view, keys, key);
   if (header === undefined) return undefined;
   const { name, size } = keyTypeInfoOfHeader(header);
   const out = new RdbOutput().raw([rdbTypes[name]]);
-  if (name === "stream") writeStream(out, must(Stream.read(view, keys, key)));
+  if (name === "stream") writeRdbStreamValue(out, must(Stream.read(view, keys, key)));
   else out.length(size(header));
-  if (name === "string") out.raw(stringValue(header));
+  if (name === "string") out.raw(stringValueFromHeader(header));
   else if (name === "hash") {
     for (const [field, value] of allFields(view, keys, key)) out.text(field).text(value);
   } else if (name === "list") {
-    const list = new List(view, must(Collection.read(view, keys, { key, type: keyTypes.list })));
+    const list = new List(
+      view,
+      must(CollectionKeyHandle.read(view, keys, { key, type: keyTypeCodes.list })),
+    );
     for (const value of list.values({ from: 0, to: list.length }, false)) out.text(value);
   } else if (name === "set") {
     for (const member of must(readSet(view, keys, key)).members()) out.text(member);
@@ -49,13 +52,13 @@ export function dumpKey(view: ReadView, keys: KeyContext, key: Key): Buffer | un
       out.text(member).reserve(8).writeDoubleLE(score);
     }
   }
-  return withFooter(out, name === "stream" ? STREAM_VERSION : VERSION);
+  return appendDumpFooter(out, name === "stream" ? STREAM_VERSION : VERSION);
 }
 
-function* allFields(view: ReadView, keys: KeyContext, key: Key) {
-  let page = listFields(view, keys, { key, limit: PAGE_FIELDS });
+function* allFields(view: ReadView, keys: KeyOperationContext, key: Key) {
+  let page = listHashFields(view, keys, { key, limit: PAGE_FIELDS });
   for (let last = page.at(-1); last !== undefined; last = page.at(-1)) {
     yield* page;
-    page = listFields(view, keys, { key, after: last[0], limit: PAGE_FIELDS });
+    page = listHashFields(view, keys, { key, after: last[0], limit: PAGE_FIELDS });
   }
 }

@@ -18,12 +18,12 @@ export function listpackEntries(bytes: Buffer): Generator<Buffer> {
   return entriesOf(bytes, 6, (at) => {
     const { value, end } = listpackEntry(bytes, at);
     const size = end - at;
-    let behind = 1;
-    while (size >= 128 ** behind) behind++;
+    let backLengthBytes = 1;
+    while (size >= 128 ** backLengthBytes) backLengthBytes++;
     // Skip the extra zero byte that Redis writes before the entry lengths 16,383, 2,097,151 and
     // 268,435,455.
-    if (size === 128 ** behind - 1 && bytes[end] === 0) behind++;
-    return { value, end: end + behind };
+    if (size === 128 ** backLengthBytes - 1 && bytes[end] === 0) backLengthBytes++;
+    return { value, end: end + backLengthBytes };
   });
 }
 

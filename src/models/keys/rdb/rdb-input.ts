@@ -9,7 +9,7 @@ export const RDB_STRING_BYTES_MAX = 512 * 1024 * 1024;
 /** The highest LZF compression ratio: a 3-byte back reference expands to 264 bytes. */
 const LZF_RATIO_MAX = 88;
 
-export type RdbReader<Result, Part = never> = Generator<number | Part, Result, Buffer>;
+export type RdbParseGenerator<Result, Part = never> = Generator<number | Part, Result, Buffer>;
 
 export class RdbInput {
   readonly #unpackedMax: number;
@@ -20,17 +20,17 @@ export class RdbInput {
     this.#unpackedMax = unpackedMax;
   }
 
-  *length(): RdbReader<number> {
+  *length(): RdbParseGenerator<number> {
     return Number(yield* this.exactLength());
   }
 
   /** Reads a length without rounding. A 64-bit length is returned as a bigint. */
-  *exactLength(): RdbReader<number | bigint> {
+  *exactLength(): RdbParseGenerator<number | bigint> {
     return yield* lengthAfter((yield 1).readUInt8());
   }
 
   /** Reads a string, which may be stored compressed or as an integer. */
-  *text(): RdbReader<Buffer> {
+  *text(): RdbParseGenerator<Buffer> {
     const first = (yield 1).readUInt8();
     if (first < 0xc0) return yield Number(yield* lengthAfter(first));
     const form = first & 0x3f;
@@ -44,7 +44,7 @@ export class RdbInput {
   }
 }
 
-function* lengthAfter(first: number): RdbReader<number | bigint> {
+function* lengthAfter(first: number): RdbParseGenerator<number | bigint> {
   if (first < 0x40) return first;
   if (first < 0x80) return ((first & 0x3f) << 8) | (yield 1).readUInt8();
   if (first === 0x80) return (yield 4).readUInt32BE();

@@ -47,7 +47,7 @@ export class RdbOutput {
 }
 
 /** Encodes items as a listpack. packed-lists.ts describes the format. */
-export function listpackOf(items: readonly ListpackItem[]): Buffer {
+export function encodeListpack(items: readonly ListpackItem[]): Buffer {
   const out = new RdbOutput();
   out.reserve(6).writeUInt16LE(Math.min(items.length, 0xffff), 4);
   for (const item of items) {

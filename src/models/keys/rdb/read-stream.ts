@@ -9,15 +9,15 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import { isInt64Text, parseInt64 } from "../numbers.ts";
-import { entriesAddedUpTo } from "../streams/deliveries.ts";
+import { countEntriesAddedUpTo } from "../streams/deliveries.ts";
 import type { StreamCounters } from "../streams/deliveries.ts";
-import { ID_BYTES, lowestId } from "../streams/stream-id.ts";
+import { STREAM_ID_BYTES, lowestStreamId } from "../streams/stream-id.ts";
 import type { StreamId } from "../streams/stream-id.ts";
 import { listpackEntries } from "./packed-lists.ts";
 import { invalidDumpError } from "./rdb-input.ts";
-import type { RdbInput, RdbReader } from "./rdb-input.ts";
+import type { RdbInput, RdbParseGenerator } from "./rdb-input.ts";
 import { streamEntryFlags, rdbTypes } from "./value-parts.ts";
-import type { StreamPart } from "./value-parts.ts";
+import type { RdbStreamElement } from "./value-parts.ts";
 
 /** The maximum number of fields in one stream entry. */
 const FIELDS_MAX = 500_000;
@@ -27,12 +27,15 @@ const TIME_MAX = 2 ** 48 - 1;
  * The stream types of Redis 8. Valkey uses these numbers for other types, so they are accepted only
  * in dump files, which identify the server that wrote them.
  */
-export const redis8StreamTypes = { withProducers: 26, withReleased: 27 };
+export const redis8StreamTypeCodes = { withProducers: 26, withReleased: 27 };
 
-export function* readStream(input: RdbInput, type: number): RdbReader<void, StreamPart> {
+export function* readRdbStreamValue(
+  input: RdbInput,
+  type: number,
+): RdbParseGenerator<void, RdbStreamElement> {
   let count = 0;
-  let firstId = lowestId;
-  let highest = lowestId;
+  let firstId = lowestStreamId;
+  let highest = lowestStreamId;
   for (let nodes = yield* input.length(); nodes > 0; nodes--) {
     for (const entry of entriesIn(yield* input.text(), yield* input.text())) {
       if (entry.id <= highest) throw invalidDumpError("the entries of a stream are out of order");
@@ -44,7 +47,7 @@ export function* readStream(input: RdbInput, type: number): RdbReader<void, Stre
   }
   const length = yield* input.length();
   const lastId = yield* readId(input);
-  let maxDeletedId = lowestId;
+  let maxDeletedId = lowestStreamId;
   let entriesAdded = length;
   if (type >= rdbTypes.stream) {
     yield* readId(input);
@@ -57,11 +60,11 @@ export function* readStream(input: RdbInput, type: number): RdbReader<void, Stre
   yield { kind: "stream", lastId, maxDeletedId, entriesAdded };
   const stream = { length, state: { firstId, lastId, maxDeletedId, entriesAdded } };
   for (let left = yield* input.length(); left > 0; left--) yield* readGroup(input, type, stream);
-  if (type >= redis8StreamTypes.withProducers) yield* skipProducers(input);
+  if (type >= redis8StreamTypeCodes.withProducers) yield* skipProducers(input);
 }
 
 /** Skips the producer state that Redis 8 stores to detect duplicate entries. */
-function* skipProducers(input: RdbInput): RdbReader<void> {
+function* skipProducers(input: RdbInput): RdbParseGenerator<void> {
   // Skip the two settings that precede the producers. Two counters follow the producers.
   for (const _ of [1, 2]) yield* input.length();
   for (let producers = yield* input.length(); producers > 0; producers--) {
@@ -75,7 +78,7 @@ function* skipProducers(input: RdbInput): RdbReader<void> {
 }
 
 function* entriesIn(base: Buffer, listpack: Buffer) {
-  if (base.length !== ID_BYTES)
+  if (base.length !== STREAM_ID_BYTES)
     throw invalidDumpError(`a stream has an id of ${base.length} bytes`);
   const items = listpackEntries(listpack);
   const text = (): Buffer => {
@@ -114,21 +117,22 @@ function* readGroup(
   input: RdbInput,
   type: number,
   stream: StreamCounters,
-): RdbReader<void, StreamPart> {
+): RdbParseGenerator<void, RdbStreamElement> {
   const name = keyFromBytes(yield* input.text());
   const lastId = yield* readId(input);
-  const read = type >= rdbTypes.stream ? yield* input.length() : entriesAddedUpTo(stream, lastId);
+  const read =
+    type >= rdbTypes.stream ? yield* input.length() : countEntriesAddedUpTo(stream, lastId);
   yield { kind: "group", name, lastId, entriesRead: read < 2 ** 63 ? read : -1 };
   const unowned = new Map<StreamId, { deliveredAt: number; deliveries: number }>();
   for (let left = yield* input.length(); left > 0; left--) {
-    const id = keyFromBytes(yield ID_BYTES);
+    const id = keyFromBytes(yield STREAM_ID_BYTES);
     const deliveredAt = timeOf(yield 8);
     const deliveries = Math.min(yield* input.length(), Number.MAX_SAFE_INTEGER);
     unowned.set(id, { deliveredAt, deliveries });
   }
-  function* pendingOf(consumer: string): RdbReader<void, StreamPart> {
+  function* pendingOf(consumer: string): RdbParseGenerator<void, RdbStreamElement> {
     for (let left = yield* input.length(); left > 0; left--) {
-      const id = keyFromBytes(yield ID_BYTES);
+      const id = keyFromBytes(yield STREAM_ID_BYTES);
       const delivery = unowned.get(id);
       if (delivery === undefined)
         throw invalidDumpError("a consumer has an entry that is not pending");
@@ -144,16 +148,16 @@ function* readGroup(
   }
   // Released entries have no consumer. Assign them to an empty name, so that they can still be
   // claimed.
-  if (type >= redis8StreamTypes.withReleased) yield* pendingOf("");
+  if (type >= redis8StreamTypeCodes.withReleased) yield* pendingOf("");
   if (unowned.size > 0) throw invalidDumpError("a pending entry has no consumer");
 }
 
-function* readId(input: RdbInput): RdbReader<StreamId> {
+function* readId(input: RdbInput): RdbParseGenerator<StreamId> {
   return idOf(BigInt(yield* input.exactLength()), BigInt(yield* input.exactLength()));
 }
 
 function idOf(ms: bigint, sequence: bigint): StreamId {
-  const bytes = Buffer.allocUnsafe(ID_BYTES);
+  const bytes = Buffer.allocUnsafe(STREAM_ID_BYTES);
   bytes.writeBigUInt64BE(BigInt.asUintN(64, ms), 0);
   bytes.writeBigUInt64BE(BigInt.asUintN(64, sequence), 8);
   return keyFromBytes(bytes);

@@ -5,12 +5,12 @@
 import { parseDouble } from "../sorted/scores.ts";
 import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
 import { invalidDumpError } from "./rdb-input.ts";
-import type { RdbInput, RdbReader } from "./rdb-input.ts";
-import { readStream } from "./read-stream.ts";
+import type { RdbInput, RdbParseGenerator } from "./rdb-input.ts";
+import { readRdbStreamValue } from "./read-stream.ts";
 import { rdbTypes } from "./value-parts.ts";
-import type { ValuePart } from "./value-parts.ts";
+import type { RdbValueElement } from "./value-parts.ts";
 
-type ValueReader = (input: RdbInput) => RdbReader<void, ValuePart>;
+type ValueReader = (input: RdbInput) => RdbParseGenerator<void, RdbValueElement>;
 
 const quicklistNodes = { plain: 1, packed: 2 } as const;
 /** The scores that are encoded as reserved values of the length byte. */
@@ -20,7 +20,7 @@ const specialScores: Readonly<Record<number, number>> = { 253: NaN, 254: Infinit
  * The reader for each RDB type. Readers throw INVALID_ARGUMENT, but do not detect duplicate
  * members.
  */
-export const valueReaders: Readonly<Record<number, ValueReader>> = {
+export const valueReadersByRdbType: Readonly<Record<number, ValueReader>> = {
   [rdbTypes.string]: plain("string"),
   [rdbTypes.list]: repeated(plain("list")),
   [rdbTypes.listZiplist]: packed("list", ziplistEntries),
@@ -50,18 +50,20 @@ export const valueReaders: Readonly<Record<number, ValueReader>> = {
   }),
   [rdbTypes.zsetZiplist]: packed("zset", ziplistEntries),
   [rdbTypes.zsetListpack]: packed("zset", listpackEntries),
-  [rdbTypes.streamWithoutCounters]: (input) => readStream(input, rdbTypes.streamWithoutCounters),
-  [rdbTypes.stream]: (input) => readStream(input, rdbTypes.stream),
-  [rdbTypes.streamWithActiveTimes]: (input) => readStream(input, rdbTypes.streamWithActiveTimes),
+  [rdbTypes.streamWithoutCounters]: (input) =>
+    readRdbStreamValue(input, rdbTypes.streamWithoutCounters),
+  [rdbTypes.stream]: (input) => readRdbStreamValue(input, rdbTypes.stream),
+  [rdbTypes.streamWithActiveTimes]: (input) =>
+    readRdbStreamValue(input, rdbTypes.streamWithActiveTimes),
 };
 
 /**
  * Runs a reader over a buffer and yields its parts. Throws unless the reader consumes the whole
  * buffer.
  */
-export function* readPartsFromBuffer<Part>(
+export function* runRdbParserOnBuffer<Part>(
   bytes: Buffer,
-  reading: RdbReader<void, Part>,
+  reading: RdbParseGenerator<void, Part>,
 ): Generator<Part> {
   let at = 0;
   for (let step = reading.next(); step.done !== true;) {
@@ -107,7 +109,7 @@ function packed(
   };
 }
 
-function scored(value: Buffer, score: number): ValuePart {
+function scored(value: Buffer, score: number): RdbValueElement {
   if (Number.isNaN(score)) throw invalidDumpError("a score is not a number");
   return { kind: "zset", value, score };
 }

@@ -4,23 +4,23 @@ import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { Collection } from "../collection.ts";
-import { setFields } from "../hashes.ts";
-import { keyTypes } from "../header.ts";
+import { CollectionKeyHandle } from "../collection.ts";
+import { setHashFields } from "../hashes.ts";
+import { keyTypeCodes } from "../header.ts";
 import { withoutNotifications } from "../key-transfer.ts";
-import { KeyError } from "../key-error.ts";
+import { KeyCommandError } from "../key-error.ts";
 import { notifyKeyChanged, findHeaderForWrite, putExpiry, removeKey } from "../keys.ts";
-import type { KeyContext } from "../keys.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { List } from "../lists/list.ts";
 import { MemberSet } from "../sets/member-set.ts";
 import { SortedSet } from "../sorted/sorted-set.ts";
 import { ConsumerGroup } from "../streams/consumer-group.ts";
 import { Stream } from "../streams/stream.ts";
 import { setString } from "../strings.ts";
-import { withoutFooter } from "./payload-footer.ts";
+import { verifyAndStripDumpFooter } from "./payload-footer.ts";
 import { invalidDumpError, RdbInput } from "./rdb-input.ts";
-import { readPartsFromBuffer, valueReaders } from "./read-value.ts";
-import type { StreamPart, ValuePart } from "./value-parts.ts";
+import { runRdbParserOnBuffer, valueReadersByRdbType } from "./read-value.ts";
+import type { RdbStreamElement, RdbValueElement } from "./value-parts.ts";
 
 /**
  * The limit on a payload's decompressed size. One operation could not write more than this anyway.
@@ -37,11 +37,15 @@ export interface RestoreRequest {
   readonly replace: boolean;
 }
 
-export function restoreKey(tx: Transaction, keys: KeyContext, restore: RestoreRequest): void {
+export function restoreKey(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  restore: RestoreRequest,
+): void {
   const { key, payload, expiry } = restore;
   const old = findHeaderForWrite(tx, keys, key);
   if (old !== undefined) {
-    if (!restore.replace) throw new KeyError("BUSYKEY Target key name already exists.");
+    if (!restore.replace) throw new KeyCommandError("BUSYKEY Target key name already exists.");
     removeKey(tx, keys, { key, row: old });
   }
   const quiet = { space: keys.space, now: keys.now, watcher: withoutNotifications(keys.watcher) };
@@ -50,10 +54,10 @@ export function restoreKey(tx: Transaction, keys: KeyContext, restore: RestoreRe
     for (const part of decodeDumpPayload(payload)) builder.add(part);
     builder.finish();
   } catch (error) {
-    throw isCronosError(error, "INVALID_ARGUMENT") ? new KeyError(badData) : error;
+    throw isCronosError(error, "INVALID_ARGUMENT") ? new KeyCommandError(badData) : error;
   }
   const row = findHeaderForWrite(tx, keys, key);
-  if (row === undefined) throw new KeyError(badData);
+  if (row === undefined) throw new KeyCommandError(badData);
   if (expiry !== 0 && expiry <= keys.now) {
     removeKey(tx, keys, { key, row });
     if (old !== undefined) notifyKeyChanged(tx, keys, { event: "del", key });
@@ -63,12 +67,13 @@ export function restoreKey(tx: Transaction, keys: KeyContext, restore: RestoreRe
   for (const event of ["new", "restore"]) notifyKeyChanged(tx, keys, { event, key });
 }
 
-export function decodeDumpPayload(payload: Buffer): Iterable<ValuePart> {
-  const body = withoutFooter(payload);
+export function decodeDumpPayload(payload: Buffer): Iterable<RdbValueElement> {
+  const body = verifyAndStripDumpFooter(payload);
   const type = payload.readUInt8();
-  const read = valueReaders[type];
-  if (read === undefined) throw new KeyError(`${badData}: RDB type ${type} is not supported`);
-  return readPartsFromBuffer(body.subarray(1), read(new RdbInput(UNPACKED_BYTES_MAX)));
+  const read = valueReadersByRdbType[type];
+  if (read === undefined)
+    throw new KeyCommandError(`${badData}: RDB type ${type} is not supported`);
+  return runRdbParserOnBuffer(body.subarray(1), read(new RdbInput(UNPACKED_BYTES_MAX)));
 }
 
 /**
@@ -77,7 +82,7 @@ export function decodeDumpPayload(payload: Buffer): Iterable<ValuePart> {
  */
 export class RestoredKeyBuilder {
   readonly #tx: Transaction;
-  readonly #keys: KeyContext;
+  readonly #keys: KeyOperationContext;
   readonly #key: Key;
   readonly #fields: [Key, Buffer][] = [];
   #list: List | undefined;
@@ -86,13 +91,13 @@ export class RestoredKeyBuilder {
   #stream: Stream | undefined;
   #group: ConsumerGroup | undefined;
 
-  constructor(tx: Transaction, keys: KeyContext, key: Key) {
+  constructor(tx: Transaction, keys: KeyOperationContext, key: Key) {
     this.#tx = tx;
     this.#keys = keys;
     this.#key = key;
   }
 
-  add(part: ValuePart): void {
+  add(part: RdbValueElement): void {
     const tx = this.#tx;
     const keys = this.#keys;
     const key = this.#key;
@@ -103,14 +108,23 @@ export class RestoredKeyBuilder {
         if (this.#fields.length === BATCH_FIELDS) this.#saveFields();
         return void this.#fields.push([keyFromBytes(part.name), part.value]);
       case "list":
-        this.#list ??= new List(tx, Collection.open(tx, keys, { key, type: keyTypes.list }));
+        this.#list ??= new List(
+          tx,
+          CollectionKeyHandle.open(tx, keys, { key, type: keyTypeCodes.list }),
+        );
         return this.#list.insert(tx, this.#list.length, [part.value]);
       case "set":
-        this.#set ??= new MemberSet(tx, Collection.open(tx, keys, { key, type: keyTypes.set }));
+        this.#set ??= new MemberSet(
+          tx,
+          CollectionKeyHandle.open(tx, keys, { key, type: keyTypeCodes.set }),
+        );
         return requireNew(this.#set.add(tx, keyFromBytes(part.value)));
       case "zset": {
         const member = keyFromBytes(part.value);
-        this.#sorted ??= new SortedSet(tx, Collection.open(tx, keys, { key, type: keyTypes.zset }));
+        this.#sorted ??= new SortedSet(
+          tx,
+          CollectionKeyHandle.open(tx, keys, { key, type: keyTypeCodes.zset }),
+        );
         requireNew(this.#sorted.scoreOf(member) === undefined);
         return this.#sorted.set(tx, { member, score: part.score }, undefined);
       }
@@ -133,10 +147,10 @@ export class RestoredKeyBuilder {
 
   #saveFields(): void {
     const fields = this.#fields.splice(0);
-    requireNew(setFields(this.#tx, this.#keys, { key: this.#key, fields }) === fields.length);
+    requireNew(setHashFields(this.#tx, this.#keys, { key: this.#key, fields }) === fields.length);
   }
 
-  #addToStream(stream: Stream, part: StreamPart): void {
+  #addToStream(stream: Stream, part: RdbStreamElement): void {
     const tx = this.#tx;
     if (part.kind === "entry") stream.append(tx, part);
     else if (part.kind === "stream") {

@@ -3,14 +3,14 @@ import type { Key } from "../../../base/key.ts";
 import type { StreamId } from "../streams/stream-id.ts";
 import type { PendingEntry, StreamState } from "../streams/stream-rows.ts";
 
-export type ValuePart =
+export type RdbValueElement =
   | { readonly kind: "string" | "list" | "set"; readonly value: Buffer }
   | { readonly kind: "hash"; readonly name: Buffer; readonly value: Buffer }
   | { readonly kind: "zset"; readonly value: Buffer; readonly score: number }
-  | StreamPart;
+  | RdbStreamElement;
 
 /** A part of a stream. Parts arrive in the order: entry* stream (group (consumer pending*)*)*. */
-export type StreamPart =
+export type RdbStreamElement =
   | { readonly kind: "entry"; readonly id: StreamId; readonly fields: readonly Buffer[] }
   | ({ readonly kind: "stream" } & Pick<StreamState, "lastId" | "maxDeletedId" | "entriesAdded">)
   | { readonly kind: "group"; readonly name: Key; readonly lastId: StreamId; entriesRead: number }
@@ -42,7 +42,7 @@ export const rdbTypes = {
 
 export const streamEntryFlags = { deleted: 1, sameNames: 2 } as const;
 
-export function bytesOfPart(part: ValuePart): number {
+export function rdbElementByteSize(part: RdbValueElement): number {
   if (part.kind === "entry") return part.fields.reduce((sum, field) => sum + field.length, 0);
   return ("value" in part ? part.value.length : 0) + ("name" in part ? part.name.length : 0);
 }

@@ -3,31 +3,31 @@ import { must } from "../../../base/assert.ts";
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { ConsumerGroup } from "../streams/consumer-group.ts";
-import { allIds, ID_BYTES, lowestId } from "../streams/stream-id.ts";
+import { fullStreamIdRange, STREAM_ID_BYTES, lowestStreamId } from "../streams/stream-id.ts";
 import type { StreamId } from "../streams/stream-id.ts";
 import type { GroupState, PendingEntry, StreamState } from "../streams/stream-rows.ts";
 import { BLOCK_ENTRIES_DEFAULT } from "../streams/stream.ts";
 import type { Stream, StreamEntry } from "../streams/stream.ts";
-import { listpackOf, RdbOutput } from "./rdb-output.ts";
+import { encodeListpack, RdbOutput } from "./rdb-output.ts";
 import type { ListpackItem } from "./rdb-output.ts";
 import { streamEntryFlags } from "./value-parts.ts";
 
-export function writeStream(out: RdbOutput, stream: Stream): void {
+export function writeRdbStreamValue(out: RdbOutput, stream: Stream): void {
   const nodes = Math.ceil(stream.length / BLOCK_ENTRIES_DEFAULT);
   out.length(nodes);
-  for (let left = nodes, after = lowestId; left > 0; left--) {
+  for (let left = nodes, after = lowestStreamId; left > 0; left--) {
     const entries = stream.after(after, BLOCK_ENTRIES_DEFAULT);
     writeStreamNode(out, entries);
     after = must(entries.at(-1)).id;
   }
   const groups = ConsumerGroup.all(stream).map((group) => {
     const seenAt = new Map(group.consumers().map((each) => [each.name, each.seenAt]));
-    return { ...group.state, seenAt, pending: group.pendingIn(allIds) };
+    return { ...group.state, seenAt, pending: group.pendingIn(fullStreamIdRange) };
   });
-  writeCountersAndGroups(out, { ...stream.state, length: stream.length }, groups);
+  writeStreamCountersAndGroups(out, { ...stream.state, length: stream.length }, groups);
 }
 
-export interface DumpedGroup extends Pick<GroupState, "name" | "lastId" | "entriesRead"> {
+export interface RdbConsumerGroup extends Pick<GroupState, "name" | "lastId" | "entriesRead"> {
   /** The time at which each consumer was last seen, by consumer name. */
   readonly seenAt: ReadonlyMap<Key, number>;
   readonly pending: Iterable<PendingEntry>;
@@ -36,10 +36,10 @@ export interface DumpedGroup extends Pick<GroupState, "name" | "lastId" | "entri
 type Counters = Pick<StreamState, "lastId" | "firstId" | "maxDeletedId" | "entriesAdded">;
 
 /** Writes the stream's counters and consumer groups, which follow its entries. */
-export function writeCountersAndGroups(
+export function writeStreamCountersAndGroups(
   out: RdbOutput,
   { length, lastId, firstId, maxDeletedId, entriesAdded }: Counters & { readonly length: number },
-  groups: readonly DumpedGroup[],
+  groups: readonly RdbConsumerGroup[],
 ): void {
   const ids = [lastId, firstId, maxDeletedId].flatMap(halvesOf);
   for (const each of [length, ...ids, entriesAdded, groups.length]) out.length(each);
@@ -59,10 +59,10 @@ export function writeStreamNode(out: RdbOutput, entries: readonly StreamEntry[])
     const head = [isSame ? streamEntryFlags.sameNames : 0, ms - baseMs, sequence - baseSequence];
     return [...head, ...body, head.length + body.length];
   });
-  out.text(first.id).text(listpackOf([entries.length, 0, names.length, ...names, 0, ...items]));
+  out.text(first.id).text(encodeListpack([entries.length, 0, names.length, ...names, 0, ...items]));
 }
 
-function writeGroup(out: RdbOutput, group: DumpedGroup): void {
+function writeGroup(out: RdbOutput, group: RdbConsumerGroup): void {
   const { name, lastId, entriesRead, seenAt } = group;
   const owned = new Map(Array.from(seenAt.keys(), (consumer) => [consumer, new RdbOutput()]));
   const pending = new RdbOutput();
@@ -81,7 +81,7 @@ function writeGroup(out: RdbOutput, group: DumpedGroup): void {
       .text(consumer)
       .reserve(8)
       .writeBigInt64LE(BigInt(seenAt.get(consumer) ?? 0));
-    out.length(ids.length / ID_BYTES).raw(ids);
+    out.length(ids.length / STREAM_ID_BYTES).raw(ids);
   }
 }
 

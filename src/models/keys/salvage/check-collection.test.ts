@@ -4,20 +4,20 @@ import { keysFixture } from "../../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../../test/support/keys-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { keyAfterPrefix } from "../../../base/key.ts";
-import { findKeysFaults } from "../check-keys.ts";
-import { expireKey, expiryOfKey } from "../generic.ts";
+import { findKeyIntegrityFaults } from "../check-keys.ts";
+import { setKeyExpiry, expiryOfKey } from "../generic.ts";
 import { elementsPrefix } from "../key-types.ts";
 import { insertElement } from "../lists/lists.ts";
 import { dumpKey } from "../rdb/dump-key.ts";
 import { RestoredKeyBuilder, decodeDumpPayload } from "../rdb/restore-key.ts";
-import type { ValuePart } from "../rdb/value-parts.ts";
-import { encodeIdPart, lowestId } from "../streams/stream-id.ts";
+import type { RdbValueElement } from "../rdb/value-parts.ts";
+import { encodeStreamIdHalf, lowestStreamId } from "../streams/stream-id.ts";
 
 const key = "k";
 const expiresAt = Date.UTC(2090, 0, 1);
 /** The collections are large enough that a repair needs several operations. */
 const values = Array.from({ length: 1_100 }, (_, at) => Buffer.from(`value ${at}`));
-const idOf = (at: number): string => encodeIdPart(at + 1) + encodeIdPart(0);
+const idOf = (at: number): string => encodeStreamIdHalf(at + 1) + encodeStreamIdHalf(0);
 const delivery = { kind: "pending", consumer: "c", deliveredAt: 5, deliveries: 2 } as const;
 const contents = {
   list: values.map((value) => ({ kind: "list", value })),
@@ -25,11 +25,11 @@ const contents = {
   zset: [Buffer.alloc(2_000), ...values].map((value, score) => ({ kind: "zset", value, score })),
   stream: [
     ...values.map((each, at) => ({ kind: "entry", id: idOf(at), fields: [each, each] }) as const),
-    { kind: "group", name: "g", lastId: lowestId, entriesRead: 0 },
+    { kind: "group", name: "g", lastId: lowestStreamId, entriesRead: 0 },
     { kind: "consumer", name: "c", seenAt: 5 },
     ...values.map((_, at) => ({ ...delivery, id: idOf(at) })),
   ],
-} satisfies Record<string, ValuePart[]>;
+} satisfies Record<string, RdbValueElement[]>;
 
 async function filled(type: keyof typeof contents): Promise<KeysFixture & { prefix: string }> {
   const db = await keysFixture();
@@ -41,7 +41,7 @@ async function filled(type: keyof typeof contents): Promise<KeysFixture & { pref
     for (const pivot of type === "list" ? values.slice(0, 20) : []) {
       insertElement(tx, keys, { key, pivot, value: Buffer.from(`${pivot}+`), isAfter: true });
     }
-    expireKey(tx, keys, { key, expiresAt, condition: {} });
+    setKeyExpiry(tx, keys, { key, expiresAt, condition: {} });
     const header = must(tx.get(keys.space.header(key)));
     return { ...db, prefix: must(elementsPrefix(keys.space, key, header)) };
   });
@@ -53,11 +53,11 @@ function partsOf(db: KeysFixture): string[] {
 }
 
 function repaired(db: KeysFixture): string {
-  const faults = [...findKeysFaults(db.shard.tip)];
+  const faults = [...findKeyIntegrityFaults(db.shard.tip)];
   for (const { steps } of faults) {
     for (const step of steps(db.context().watcher.newId)) db.shard.run(step);
   }
-  assert.deepEqual([...findKeysFaults(db.shard.tip)], []);
+  assert.deepEqual([...findKeyIntegrityFaults(db.shard.tip)], []);
   return faults.map(({ problem }) => problem).join("\n");
 }
 
@@ -82,7 +82,7 @@ for (const [type, tail, loss, changed] of [
   ["stream", /^r.{6}p/s, 'the state of 1 pending entries in group "g"', 1],
   ["stream", /^r.{6}o/s, undefined, 0],
 ] as const) {
-  test(`checkCollection(): a ${type} without row ${tail} loses ${loss ?? "nothing"}`, async () => {
+  test(`findCollectionFault(): a ${type} without row ${tail} loses ${loss ?? "nothing"}`, async () => {
     const db = await filled(type);
     const before = partsOf(db);
     loseRow(db, tail);
@@ -96,22 +96,22 @@ for (const [type, tail, loss, changed] of [
   });
 }
 
-test("findKeysFaults() removes a key without elements, and elements without a key", async () => {
+test("findKeyIntegrityFaults() removes a key without elements, and elements without a key", async () => {
   const emptied = await filled("set");
   const db = await filled("set");
   emptied.run((tx) => tx.deleteRange(emptied.prefix, keyAfterPrefix(emptied.prefix)));
   assert.match(repaired(emptied), /lost 1100 of 1100 elements\nNamespace 0 counts 1 keys/);
   db.run((tx, keys) => tx.delete(keys.space.header(key)));
-  const whileArriving = [...findKeysFaults(db.shard.tip, [db.prefix])];
+  const whileArriving = [...findKeyIntegrityFaults(db.shard.tip, [db.prefix])];
   assert.match(String(whileArriving.map(({ problem }) => problem)), /^Namespace 0/);
   assert.match(repaired(db), /^1100 rows of a list, .* belong to no key\nNamespace 0/);
 });
 
-test("checkCollection(): an interrupted repair loses nothing", async () => {
+test("findCollectionFault(): an interrupted repair loses nothing", async () => {
   const db = await filled("zset");
   const before = partsOf(db);
   loseRow(db, /^n/);
-  const [fault] = findKeysFaults(db.shard.tip);
+  const [fault] = findKeyIntegrityFaults(db.shard.tip);
   const [first] = must(fault).steps(db.context().watcher.newId);
   db.shard.run(must(first));
   assert.match(repaired(db), /wrong counts or indexes\n.* belong to no key$/);

@@ -10,19 +10,19 @@ import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Collection } from "../collection.ts";
+import { CollectionKeyHandle } from "../collection.ts";
 import {
   headerBodyOffset,
   COLLECTION_HEADER_BYTES,
-  headerType,
-  writeCollectionBody,
+  keyTypeFromHeader,
+  writeCollectionCountAndId,
 } from "../header.ts";
 import type { KeyTypeName } from "../header.ts";
 import { keyTypeInfoOfHeader } from "../key-types.ts";
-import type { KeyContext } from "../keys.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { RestoredKeyBuilder } from "../rdb/restore-key.ts";
-import { bytesOfPart } from "../rdb/value-parts.ts";
-import type { ValuePart } from "../rdb/value-parts.ts";
+import { rdbElementByteSize } from "../rdb/value-parts.ts";
+import type { RdbValueElement } from "../rdb/value-parts.ts";
 import type { Keyspace } from "../rows.ts";
 import { salvageList } from "./salvage-list.ts";
 import { salvageSet, salvageSortedSet } from "./salvage-sets.ts";
@@ -35,7 +35,7 @@ import type { SalvageReport } from "./salvage-report.ts";
 const STEP_BYTES = 1024 * 1024;
 const PART_BYTES = 1024;
 
-type Salvager = (view: ReadView, collection: Collection) => SalvageReport;
+type Salvager = (view: ReadView, collection: CollectionKeyHandle) => SalvageReport;
 
 const salvagers: Readonly<Record<KeyTypeName, Salvager | undefined>> = {
   string: undefined,
@@ -67,13 +67,16 @@ export interface CollectionFault {
  * Checks a collection's rows. Returns undefined if they are consistent or the key is not a
  * collection.
  */
-export function checkCollection(view: ReadView, stored: StoredKey): CollectionFault | undefined {
+export function findCollectionFault(
+  view: ReadView,
+  stored: StoredKey,
+): CollectionFault | undefined {
   const { space, key, header } = stored;
   const { name, mayBeEmpty } = keyTypeInfoOfHeader(header);
   const surveyor = salvagers[name];
   if (surveyor === undefined) return undefined;
   const collection = must(
-    Collection.read(view, repairContext(space), { key, type: headerType(header) }),
+    CollectionKeyHandle.read(view, repairContext(space), { key, type: keyTypeFromHeader(header) }),
   );
   const { count, isConsistent, parts, losses: others = [] } = surveyor(view, collection);
   const missing = collection.count - count;
@@ -95,10 +98,10 @@ export function checkCollection(view: ReadView, stored: StoredKey): CollectionFa
  * Yields the operations that write the recovered parts under a new id. Returns the rebuilt key's
  * header.
  */
-function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id: Key) {
+function* copy({ space, key, header }: StoredKey, parts: Iterable<RdbValueElement>, id: Key) {
   const row = space.header(key);
   let draft = Buffer.from(header.subarray(0, headerBodyOffset(header) + COLLECTION_HEADER_BYTES));
-  writeCollectionBody(draft, 0, id);
+  writeCollectionCountAndId(draft, 0, id);
   let group: Key | undefined;
   for (const batch of batchesOf(parts)) {
     yield (tx: Transaction): void => {
@@ -115,11 +118,11 @@ function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id
   return draft;
 }
 
-function* batchesOf(parts: Iterable<ValuePart>): Generator<ValuePart[]> {
-  let batch: ValuePart[] = [];
+function* batchesOf(parts: Iterable<RdbValueElement>): Generator<RdbValueElement[]> {
+  let batch: RdbValueElement[] = [];
   let bytes = 0;
   for (const part of parts) {
-    const size = bytesOfPart(part) + PART_BYTES;
+    const size = rdbElementByteSize(part) + PART_BYTES;
     if (batch.length > 0 && bytes + size > STEP_BYTES) {
       yield batch;
       batch = [];
@@ -135,7 +138,7 @@ function* batchesOf(parts: Iterable<ValuePart>): Generator<ValuePart[]> {
  * Returns a context for repairs, in which keys neither expire nor are created and no notifications
  * are sent.
  */
-function repairContext(space: Keyspace): KeyContext {
+function repairContext(space: Keyspace): KeyOperationContext {
   const ignored = { changed: () => {}, expiresAt: () => {}, newId: () => must<Key>(undefined) };
   const watcher = { ...ignored, reads: { hits: 0, misses: 0 }, enabled: false, nextExpiry: 0 };
   return { space, now: 0, watcher };

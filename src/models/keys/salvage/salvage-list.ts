@@ -4,27 +4,27 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Collection } from "../collection.ts";
+import type { CollectionKeyHandle } from "../collection.ts";
 import { elementKeySuffix } from "../lists/list.ts";
-import { PieceTree } from "../lists/piece-tree.ts";
-import type { ValuePart } from "../rdb/value-parts.ts";
+import { ListRunTree } from "../lists/piece-tree.ts";
+import type { RdbValueElement } from "../rdb/value-parts.ts";
 import { countItems, rowsWithPrefix } from "./salvage-report.ts";
 import type { SalvageReport } from "./salvage-report.ts";
 
 const TAIL_BYTES = elementKeySuffix(0, 0).length;
 
-export function salvageList(view: ReadView, { prefix, state }: Collection): SalvageReport {
-  const spans = Array.from(new PieceTree(view, prefix, state).remainingPieces(), (piece) => {
+export function salvageList(view: ReadView, { prefix, state }: CollectionKeyHandle): SalvageReport {
+  const spans = Array.from(new ListRunTree(view, prefix, state).remainingPieces(), (piece) => {
     if (piece === undefined) return undefined;
     const { id, start, count } = piece;
     return { start: elementKeySuffix(id, start), end: elementKeySuffix(id, start + count) };
   });
-  function* elements(span: Parameters<typeof rowsWithPrefix>[2]): Generator<ValuePart> {
+  function* elements(span: Parameters<typeof rowsWithPrefix>[2]): Generator<RdbValueElement> {
     for (const [tail, value] of rowsWithPrefix(view, prefix, span)) {
       if (tail.length === TAIL_BYTES) yield { kind: "list", value };
     }
   }
-  function* unreached(): Generator<ValuePart> {
+  function* unreached(): Generator<RdbValueElement> {
     const known = spans.filter((span) => span !== undefined);
     let start = "";
     for (const span of known.toSorted((a, b) => compareKeys(a.start, b.start))) {
@@ -34,7 +34,7 @@ export function salvageList(view: ReadView, { prefix, state }: Collection): Salv
     yield* elements({ start });
   }
   const gap = spans.indexOf(undefined);
-  function* parts(): Generator<ValuePart> {
+  function* parts(): Generator<RdbValueElement> {
     for (const [at, span] of spans.entries()) {
       if (span !== undefined) yield* elements(span);
       else if (at === gap) yield* unreached();

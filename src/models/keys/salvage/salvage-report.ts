@@ -5,7 +5,7 @@
 import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { ValuePart } from "../rdb/value-parts.ts";
+import type { RdbValueElement } from "../rdb/value-parts.ts";
 
 const PAGE_BYTES = 256 * 1024;
 
@@ -17,7 +17,7 @@ export interface SalvageReport {
   /** Descriptions of any lost data other than elements. */
   readonly losses?: readonly string[];
   /** Yields the recoverable contents. The caller may write other rows during the iteration. */
-  readonly parts: () => Iterable<ValuePart>;
+  readonly parts: () => Iterable<RdbValueElement>;
 }
 
 /**

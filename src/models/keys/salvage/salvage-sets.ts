@@ -6,21 +6,21 @@ import { isCronosError } from "../../../base/errors.ts";
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Collection } from "../collection.ts";
+import type { CollectionKeyHandle } from "../collection.ts";
 import { LONG_MEMBER_BYTES_MIN, decodeMember } from "../members.ts";
-import type { ValuePart } from "../rdb/value-parts.ts";
+import type { RdbValueElement } from "../rdb/value-parts.ts";
 import { MemberSet } from "../sets/member-set.ts";
 import { RankIndex, sortedSetRowKinds } from "../sorted/rank-index.ts";
-import { readScoreKey, SCORE_BYTES, scoreKey } from "../sorted/scores.ts";
+import { decodeSortableScore, SCORE_BYTES, encodeSortableScore } from "../sorted/scores.ts";
 import { countItems, countRows, rowsWithPrefix } from "./salvage-report.ts";
 import type { SalvageReport } from "./salvage-report.ts";
 
 /** The number of members read at a time. It is small because each member may have megabytes. */
 const PAGE_MEMBERS = 16;
 
-export function salvageSet(view: ReadView, collection: Collection): SalvageReport {
+export function salvageSet(view: ReadView, collection: CollectionKeyHandle): SalvageReport {
   const set = new MemberSet(view, collection);
-  function* parts(): Generator<ValuePart> {
+  function* parts(): Generator<RdbValueElement> {
     for (let from: Key | undefined = ""; from !== undefined;) {
       const { items, next } = set.page(from, PAGE_MEMBERS);
       for (const member of items) yield { kind: "set", value: keyToBytes(member) };
@@ -30,14 +30,14 @@ export function salvageSet(view: ReadView, collection: Collection): SalvageRepor
   return { count: countRows(view, collection.prefix), isConsistent: true, parts };
 }
 
-export function salvageSortedSet(view: ReadView, collection: Collection): SalvageReport {
+export function salvageSortedSet(view: ReadView, collection: CollectionKeyHandle): SalvageReport {
   const members = collection.prefix + sortedSetRowKinds.member;
   const order = collection.prefix + sortedSetRowKinds.order;
   let isPaired = true;
-  function* parts(): Generator<ValuePart> {
+  function* parts(): Generator<RdbValueElement> {
     for (const [tail, row] of rowsWithPrefix(view, members)) {
       const score = row.readDoubleLE();
-      const other = view.get(order + scoreKey(score) + tail);
+      const other = view.get(order + encodeSortableScore(score) + tail);
       isPaired &&= other !== undefined;
       if (other === undefined && tail.length >= LONG_MEMBER_BYTES_MIN) continue;
       yield { kind: "zset", value: keyToBytes(other ? decodeMember(tail, other) : tail), score };
@@ -49,7 +49,7 @@ export function salvageSortedSet(view: ReadView, collection: Collection): Salvag
       yield {
         kind: "zset",
         value: keyToBytes(decodeMember(tail, row)),
-        score: readScoreKey(place, 0),
+        score: decodeSortableScore(place, 0),
       };
     }
   }
@@ -57,7 +57,7 @@ export function salvageSortedSet(view: ReadView, collection: Collection): Salvag
   return { count, isConsistent: isPaired && areRanksRight(view, collection), parts };
 }
 
-function areRanksRight(view: ReadView, collection: Collection): boolean {
+function areRanksRight(view: ReadView, collection: CollectionKeyHandle): boolean {
   const index = new RankIndex(view, collection);
   const first = index.first.all();
   try {

@@ -6,21 +6,21 @@
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Collection } from "../collection.ts";
-import type { StreamPart } from "../rdb/value-parts.ts";
+import type { CollectionKeyHandle } from "../collection.ts";
+import type { RdbStreamElement } from "../rdb/value-parts.ts";
 import {
   decodeConsumer,
-  decodeFields,
+  decodeEntryFields,
   decodeGroup,
-  decodePending,
-  decodeState,
+  decodePendingEntry,
+  decodeStreamState,
 } from "../streams/stream-rows.ts";
 import { countRows, rowsWithPrefix } from "./salvage-report.ts";
 import type { SalvageReport } from "./salvage-report.ts";
 
-export function salvageStream(view: ReadView, collection: Collection): SalvageReport {
+export function salvageStream(view: ReadView, collection: CollectionKeyHandle): SalvageReport {
   const { prefix } = collection;
-  const state = decodeState(collection.state);
+  const state = decodeStreamState(collection.state);
   const groups = Array.from(rowsWithPrefix(view, `${prefix}g`), ([, row]) => {
     const group = decodeGroup(row);
     return { ...group, rows: `${prefix}r${encodeKeyU48(group.number)}` };
@@ -43,9 +43,9 @@ export function salvageStream(view: ReadView, collection: Collection): SalvageRe
     note(pending - countRows(view, `${rows}p`), "pending entries");
   }
   if (withoutGroup > 0) losses.push("a consumer group");
-  function* parts(): Generator<StreamPart> {
+  function* parts(): Generator<RdbStreamElement> {
     for (const [id, row] of rowsWithPrefix(view, `${prefix}e`)) {
-      yield { kind: "entry", id, fields: decodeFields(row) };
+      yield { kind: "entry", id, fields: decodeEntryFields(row) };
     }
     yield { kind: "stream", ...state };
     for (const { name, lastId, entriesRead, rows } of groups) {
@@ -56,7 +56,7 @@ export function salvageStream(view: ReadView, collection: Collection): SalvageRe
   return { count, isConsistent, losses, parts };
 }
 
-function* partsOfGroup(view: ReadView, rows: Key): Generator<StreamPart> {
+function* partsOfGroup(view: ReadView, rows: Key): Generator<RdbStreamElement> {
   const known = new Set<Key>();
   for (const [, row] of rowsWithPrefix(view, `${rows}c`)) {
     const { name, number, seenAt } = decodeConsumer(row);
@@ -68,7 +68,7 @@ function* partsOfGroup(view: ReadView, rows: Key): Generator<StreamPart> {
     }
   }
   for (const [id, row] of rowsWithPrefix(view, `${rows}p`)) {
-    const entry = decodePending(id, row);
+    const entry = decodePendingEntry(id, row);
     if (!known.has(entry.consumer)) yield { kind: "consumer", name: entry.consumer, seenAt: 0 };
     known.add(entry.consumer);
     yield { kind: "pending", ...entry };

@@ -7,9 +7,9 @@ import type { Key } from "../../../base/key.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import type { Collection } from "../collection.ts";
+import type { CollectionKeyHandle } from "../collection.ts";
 import { rowExistsEvenIfCorrupt } from "../damaged-key.ts";
-import { decodeMember, memberKeySuffix, memberRowValue, randomSample } from "../members.ts";
+import { decodeMember, memberKeySuffix, encodeMemberRowValue, randomSample } from "../members.ts";
 import type { MemberPage } from "../members.ts";
 
 const HASH_BYTES = 4;
@@ -20,11 +20,11 @@ const HASH_BYTES = 4;
 const WINDOW_ROWS = 32;
 
 export class MemberSet {
-  readonly collection: Collection;
+  readonly collection: CollectionKeyHandle;
   readonly #view: ReadView;
 
   /** To modify the set, pass the transaction as `view` and finish with collection.save(). */
-  constructor(view: ReadView, collection: Collection) {
+  constructor(view: ReadView, collection: CollectionKeyHandle) {
     this.#view = view;
     this.collection = collection;
   }
@@ -41,7 +41,7 @@ export class MemberSet {
   add(tx: Transaction, member: Key): boolean {
     const row = this.#rowOf(member);
     if (this.size > 0 && rowExistsEvenIfCorrupt(tx, row)) return false;
-    tx.put(row, memberRowValue(member));
+    tx.put(row, encodeMemberRowValue(member));
     this.collection.count++;
     return true;
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keysFixture } from "../../../../test/support/keys-fixture.ts";
 import { seeds } from "../../../../test/support/torture.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import { addToSet, listMembers, popFromSet, readSet } from "./sets.ts";
+import { addToSet, collectMembersWithinLimit, popFromSet, readSet } from "./sets.ts";
 
 const key = "s";
 const members = Array.from({ length: 200 }, (_, n) => (n % 50 === 0 ? "x".repeat(2_000) : "") + n);
@@ -29,7 +29,7 @@ for (const seed of seeds(1, 10)) {
   });
 }
 
-test("listMembers() orders a small set of integers, as Redis does", () => {
+test("collectMembersWithinLimit() orders a small set of integers, as Redis does", () => {
   const ordered = ["-3", "9", "10", "9007199254740992", "9007199254740993"];
-  assert.deepEqual(listMembers(ordered.toReversed()), ordered);
+  assert.deepEqual(collectMembersWithinLimit(ordered.toReversed()), ordered);
 });

@@ -3,16 +3,16 @@ import type { Key } from "../../../base/key.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Collection } from "../collection.ts";
+import { CollectionKeyHandle } from "../collection.ts";
 import { deleteKey } from "../generic.ts";
-import { keyTypes } from "../header.ts";
-import type { KeyContext } from "../keys.ts";
+import { keyTypeCodes } from "../header.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import { MemberSet } from "./member-set.ts";
 
-const type = keyTypes.set;
+const type = keyTypeCodes.set;
 /** Redis returns a set of up to this many integers in numeric order, and programs rely on that. */
-export const ORDERED_INTEGERS_MAX = 512;
+export const INTSET_MEMBERS_MAX = 512;
 
 export type SetOperation = "union" | "inter" | "diff";
 
@@ -21,17 +21,25 @@ interface Members {
   readonly members: readonly Key[];
 }
 
-export function readSet(view: ReadView, keys: KeyContext, key: Key): MemberSet | undefined {
-  const collection = Collection.read(view, keys, { key, type });
+export function readSet(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): MemberSet | undefined {
+  const collection = CollectionKeyHandle.read(view, keys, { key, type });
   return collection && new MemberSet(view, collection);
 }
 
-function openSet(tx: Transaction, keys: KeyContext, key: Key): MemberSet {
-  return new MemberSet(tx, Collection.open(tx, keys, { key, type }));
+function openSet(tx: Transaction, keys: KeyOperationContext, key: Key): MemberSet {
+  return new MemberSet(tx, CollectionKeyHandle.open(tx, keys, { key, type }));
 }
 
 /** Implements SADD. Returns the number of new members. */
-export function addToSet(tx: Transaction, keys: KeyContext, { key, members }: Members): number {
+export function addToSet(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { key, members }: Members,
+): number {
   const set = openSet(tx, keys, key);
   let added = 0;
   for (const member of members) if (set.add(tx, member)) added++;
@@ -40,7 +48,7 @@ export function addToSet(tx: Transaction, keys: KeyContext, { key, members }: Me
 }
 
 /** Implements SREM. Returns the number of removed members. */
-export function removeFromSet(tx: Transaction, keys: KeyContext, change: Members): number {
+export function removeFromSet(tx: Transaction, keys: KeyOperationContext, change: Members): number {
   const set = openSet(tx, keys, change.key);
   let removed = 0;
   for (const member of change.members) if (set.size > 0 && set.remove(tx, member)) removed++;
@@ -51,7 +59,7 @@ export function removeFromSet(tx: Transaction, keys: KeyContext, change: Members
 /** Implements SPOP. */
 export function popFromSet(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, count, random }: { readonly key: Key; readonly count: number; readonly random: Random },
 ): readonly Key[] {
   const set = openSet(tx, keys, key);
@@ -65,7 +73,7 @@ export function popFromSet(
 /** Implements SMOVE. Returns whether the source had the member. */
 export function moveBetweenSets(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { from, to, member }: { readonly from: Key; readonly to: Key; readonly member: Key },
 ): boolean {
   const source = openSet(tx, keys, from);
@@ -99,33 +107,33 @@ export function* combineSets(
   }
 }
 
-export function isInteger(member: Key): boolean {
+export function isIntegerMember(member: Key): boolean {
   return /^(?:0|-?[1-9]\d{0,18})$/.test(member);
 }
 
 /** Collects members for a reply. */
-export function listMembers(members: Iterable<Key>): Key[] {
+export function collectMembersWithinLimit(members: Iterable<Key>): Key[] {
   const limit = new ResultSizeLimiter();
   const list: Key[] = [];
   for (const member of members) {
     limit.add(member.length);
     list.push(member);
   }
-  if (list.length > ORDERED_INTEGERS_MAX || !list.every(isInteger)) return list;
+  if (list.length > INTSET_MEMBERS_MAX || !list.every(isIntegerMember)) return list;
   return list.sort((a, b) => Number(a) - Number(b) || Number(BigInt(a) - BigInt(b)));
 }
 
 /** Replaces a key of any type by a set; without members it is deleted. Returns the size. */
 export function storeSet(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, members, event }: Members & { readonly event: string },
 ): number {
   if (members.length === 0) {
     deleteKey(tx, keys, key);
     return 0;
   }
-  const set = new MemberSet(tx, Collection.replacing(tx, keys, { key, type }));
+  const set = new MemberSet(tx, CollectionKeyHandle.replacing(tx, keys, { key, type }));
   for (const member of members) set.add(tx, member);
   set.collection.save(tx, event);
   return set.size;

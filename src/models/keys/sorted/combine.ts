@@ -2,20 +2,20 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { headerType, keyTypes } from "../header.ts";
-import { findHeader } from "../keys.ts";
-import type { KeyContext } from "../keys.ts";
+import { keyTypeFromHeader, keyTypeCodes } from "../header.ts";
+import { findLiveKeyHeader } from "../keys.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import { readSet } from "../sets/sets.ts";
 import type { SetOperation } from "../sets/sets.ts";
 import type { ScoredMember, SortedSet } from "./sorted-set.ts";
 import { collectScoredMembers, readSortedSet } from "./sorted-sets.ts";
 
-export type ScoredSource = Pick<SortedSet, "size" | "scoreOf" | "all">;
+export type SortedSetOperand = Pick<SortedSet, "size" | "scoreOf" | "all">;
 
-export interface SortedSetCombination {
+export interface CombineSortedSetsRequest {
   readonly operation: SetOperation;
-  readonly sources: readonly ScoredSource[];
+  readonly sources: readonly SortedSetOperand[];
   readonly weights?: readonly number[] | undefined;
   readonly aggregate?: keyof typeof aggregates | undefined;
 }
@@ -29,11 +29,15 @@ const aggregates = {
   max: (a: number, b: number): number => (b > a ? b : a),
 };
 
-const empty: ScoredSource = { size: 0, scoreOf: () => undefined, all: () => [] };
+const empty: SortedSetOperand = { size: 0, scoreOf: () => undefined, all: () => [] };
 
-export function readScoredSource(view: ReadView, keys: KeyContext, key: Key): ScoredSource {
-  const header = findHeader(view, keys, key);
-  const set = header && headerType(header) === keyTypes.set && readSet(view, keys, key);
+export function readSortedSetOperand(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): SortedSetOperand {
+  const header = findLiveKeyHeader(view, keys, key);
+  const set = header && keyTypeFromHeader(header) === keyTypeCodes.set && readSet(view, keys, key);
   if (!set) return readSortedSet(view, keys, key) ?? empty;
   return {
     size: set.size,
@@ -45,13 +49,15 @@ export function readScoredSource(view: ReadView, keys: KeyContext, key: Key): Sc
 }
 
 /** Returns the union, intersection or difference, ordered by score and then by member. */
-export function combineSortedSets(combination: SortedSetCombination): ScoredMember[] {
-  const entries = collectScoredMembers(combineUnordered(combination));
+export function combineSortedSets(combination: CombineSortedSetsRequest): ScoredMember[] {
+  const entries = collectScoredMembers(combineSortedSetsUnordered(combination));
   return entries.sort((a, b) => a.score - b.score || compareKeys(a.member, b.member));
 }
 
 /** Yields the union, intersection or difference in no particular order. */
-export function combineUnordered(combination: SortedSetCombination): Iterable<ScoredMember> {
+export function combineSortedSetsUnordered(
+  combination: CombineSortedSetsRequest,
+): Iterable<ScoredMember> {
   const { operation, sources, weights, aggregate = "sum" } = combination;
   if (operation === "diff") return difference(sources);
   // Process the smallest source first, so that floating-point sums round as they do in Redis.
@@ -61,10 +67,13 @@ export function combineUnordered(combination: SortedSetCombination): Iterable<Sc
   return (operation === "union" ? union : intersection)(weighted, aggregates[aggregate]);
 }
 
-type Weighted = readonly { readonly source: ScoredSource; readonly weight: number }[];
+type Weighted = readonly { readonly source: SortedSetOperand; readonly weight: number }[];
 type Join = typeof aggregates.sum;
 
-function* difference([first = empty, ...others]: readonly ScoredSource[]): Generator<ScoredMember> {
+function* difference([
+  first = empty,
+  ...others
+]: readonly SortedSetOperand[]): Generator<ScoredMember> {
   for (const entry of first.all()) {
     if (others.every((source) => source.scoreOf(entry.member) === undefined)) yield entry;
   }

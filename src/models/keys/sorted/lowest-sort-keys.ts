@@ -40,11 +40,11 @@ export class LowestSortKeyCache {
   }
 
   all(): Key[] {
-    const places: Key[] = [];
+    const sortKeys: Key[] = [];
     for (let at = this.#start; at < this.#bytes.length; at = this.#after(at)) {
-      places.push(this.#sortKeyAt(at));
+      sortKeys.push(this.#sortKeyAt(at));
     }
-    return places;
+    return sortKeys;
   }
 
   copyTo(target: Buffer, at: number): void {
@@ -55,36 +55,36 @@ export class LowestSortKeyCache {
    * Refills the cache with as many of the given sort keys as fit. Returns the first that did not
    * fit.
    */
-  fill(places: Iterable<Key>): Key | undefined {
+  fill(sortKeys: Iterable<Key>): Key | undefined {
     const bytes = Buffer.allocUnsafe(BYTES_MAX);
     let end = 0;
     let left: Key | undefined;
-    for (const place of places) {
-      if (end + LENGTH_BYTES + place.length > BYTES_MAX) {
-        left = place;
+    for (const sortKey of sortKeys) {
+      if (end + LENGTH_BYTES + sortKey.length > BYTES_MAX) {
+        left = sortKey;
         break;
       }
-      end = bytes.writeUInt16LE(place.length, end);
-      for (let at = 0; at < place.length; at++) bytes[end++] = place.charCodeAt(at);
+      end = bytes.writeUInt16LE(sortKey.length, end);
+      for (let at = 0; at < sortKey.length; at++) bytes[end++] = sortKey.charCodeAt(at);
     }
     this.load(bytes.subarray(0, end), 0);
     return left;
   }
 
-  added(place: Key): void {
-    if (this.#covers(place)) this.fill([...this.all(), place].sort());
+  added(sortKey: Key): void {
+    if (this.#covers(sortKey)) this.fill([...this.all(), sortKey].sort());
     // Drop one entry on each insert, so that a set which is no longer popped soon has an empty
     // cache.
     else if (this.byteLength > 0) this.#bytes = this.#bytes.subarray(0, this.#last());
   }
 
-  removed(place: Key): void {
-    if (place === this.lowest) this.#start = this.#after(this.#start);
-    else if (this.#covers(place)) this.fill(this.all().filter((other) => other !== place));
+  removed(sortKey: Key): void {
+    if (sortKey === this.lowest) this.#start = this.#after(this.#start);
+    else if (this.#covers(sortKey)) this.fill(this.all().filter((other) => other !== sortKey));
   }
 
-  #covers(place: Key): boolean {
-    return this.byteLength > 0 && place <= this.#sortKeyAt(this.#last());
+  #covers(sortKey: Key): boolean {
+    return this.byteLength > 0 && sortKey <= this.#sortKeyAt(this.#last());
   }
 
   #last(): number {

@@ -2,28 +2,28 @@
 import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { sortKeyUpperBound } from "./rank-index.ts";
-import { scoreKey } from "./scores.ts";
-import { allSortKeys } from "./sorted-set.ts";
+import { encodeSortableScore } from "./scores.ts";
+import { fullSortKeyRange } from "./sorted-set.ts";
 import type { SortKeyRange, SortedSetSlice, SortedSet } from "./sorted-set.ts";
 
-export interface Bound<T> {
+export interface RangeBound<T> {
   readonly value: T;
   readonly isExclusive: boolean;
 }
 
-export type MemberBound = Bound<Key> | "first" | "last";
+export type LexRangeBound = RangeBound<Key> | "first" | "last";
 
 export type ScoreOrLexRange =
-  | { readonly by: "score"; readonly min: Bound<number>; readonly max: Bound<number> }
-  | { readonly by: "lex"; readonly min: MemberBound; readonly max: MemberBound };
+  | { readonly by: "score"; readonly min: RangeBound<number>; readonly max: RangeBound<number> }
+  | { readonly by: "lex"; readonly min: LexRangeBound; readonly max: LexRangeBound };
 
 /** Ranks include both ends; negative ones count from the end. */
-export type SortedRange =
+export type SortedSetRange =
   | ScoreOrLexRange
   | { readonly by: "rank"; readonly min: number; readonly max: number };
 
-export interface RangeQuery {
-  readonly range: SortedRange;
+export interface SortedSetRangeQuery {
+  readonly range: SortedSetRange;
   /** Whether to read from the highest score down. Ranks then also count from the highest score. */
   readonly reverse?: boolean;
   /**
@@ -34,7 +34,7 @@ export interface RangeQuery {
   readonly count?: number;
 }
 
-export function sliceForRangeQuery(set: SortedSet, query: RangeQuery): SortedSetSlice {
+export function rangeQueryToSetSlice(set: SortedSet, query: SortedSetRangeQuery): SortedSetSlice {
   const { range, reverse = false, offset = 0, count = -1 } = query;
   const { size } = set;
   if (range.by !== "rank") {
@@ -44,7 +44,7 @@ export function sliceForRangeQuery(set: SortedSet, query: RangeQuery): SortedSet
   }
   const skip = Math.min(size, Math.max(0, range.min < 0 ? size + range.min : range.min));
   const last = Math.min(size - 1, range.max < 0 ? size + range.max : range.max);
-  return { places: allSortKeys, reverse, skip, limit: Math.max(0, last - skip + 1) };
+  return { places: fullSortKeyRange, reverse, skip, limit: Math.max(0, last - skip + 1) };
 }
 
 export function sortKeyRangeOf(set: SortedSet, range: ScoreOrLexRange): SortKeyRange {
@@ -53,14 +53,14 @@ export function sortKeyRangeOf(set: SortedSet, range: ScoreOrLexRange): SortKeyR
     return { start: scoreBound(min, min.isExclusive), end: scoreBound(max, !max.isExclusive) };
   }
   const { score: lowest } = set.at(0);
-  const [last] = set.read({ places: allSortKeys, reverse: true, skip: 0, limit: 1 });
-  const placeOf = (bound: MemberBound, isMin: boolean): Key => {
+  const [last] = set.read({ places: fullSortKeyRange, reverse: true, skip: 0, limit: 1 });
+  const sortKeyOf = (bound: LexRangeBound, isMin: boolean): Key => {
     if (typeof bound === "string") return bound === "first" ? "" : sortKeyUpperBound;
     const side = bound.isExclusive === isMin ? "after" : "before";
     const score = last?.score === lowest ? lowest : scoreNear(set, bound.value);
     return set.boundAt({ member: bound.value, score }, side);
   };
-  return { start: placeOf(range.min, true), end: placeOf(range.max, false) };
+  return { start: sortKeyOf(range.min, true), end: sortKeyOf(range.max, false) };
 }
 
 /**
@@ -79,7 +79,9 @@ function scoreNear(set: SortedSet, member: Key): number {
   return set.at(low).score;
 }
 
-function scoreBound({ value }: Bound<number>, isAfter: boolean): Key {
-  if (!isAfter) return value === -Infinity ? "" : scoreKey(value);
-  return value === Infinity ? sortKeyUpperBound : (keyAfterPrefix(scoreKey(value)) as Key);
+function scoreBound({ value }: RangeBound<number>, isAfter: boolean): Key {
+  if (!isAfter) return value === -Infinity ? "" : encodeSortableScore(value);
+  return value === Infinity
+    ? sortKeyUpperBound
+    : (keyAfterPrefix(encodeSortableScore(value)) as Key);
 }

@@ -20,12 +20,12 @@ import { encodeKeyU32, commonPrefixLength } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Collection } from "../collection.ts";
+import type { CollectionKeyHandle } from "../collection.ts";
 import { LowestSortKeyCache } from "./lowest-sort-keys.ts";
-import { RankNode } from "./rank-node.ts";
-import type { RankNodeEntry } from "./rank-node.ts";
+import { RankIndexNode } from "./rank-node.ts";
+import type { RankIndexNodeEntry } from "./rank-node.ts";
 
-export const BLOCK_ROWS_MAX = 128;
+export const RANK_BLOCK_MEMBERS_MAX = 128;
 const SLOTS_MAX = 48;
 const HEAD_DELTA_MAX = 48;
 const HEAD_END_AT = 11;
@@ -38,12 +38,12 @@ export const sortKeyUpperBound: Key = "\xff\xff";
 const noBytes = Buffer.alloc(0);
 
 interface Step {
-  readonly node: RankNode;
+  readonly node: RankIndexNode;
   readonly at: number;
 }
 
 /** The start of a block, and the number of members before it. */
-export interface RankBlock {
+export interface RankIndexBlockStart {
   readonly start: Key;
   readonly rank: number;
 }
@@ -52,16 +52,16 @@ export class RankIndex {
   /** The cache of the lowest sort keys. It is stored only while the set has several blocks. */
   readonly first = new LowestSortKeyCache();
   readonly #view: ReadView;
-  readonly #collection: Collection;
+  readonly #collection: CollectionKeyHandle;
   /** The nodes that this command has read or created, by id. */
-  #nodes: Map<number, RankNode> | undefined;
+  #nodes: Map<number, RankIndexNode> | undefined;
   /** The id of the root node, or 0 while the set has only one block. */
   #root = 0;
   #nextId = 1;
   #headDelta = 0;
   #headEnd: Key = "";
 
-  constructor(view: ReadView, collection: Collection) {
+  constructor(view: ReadView, collection: CollectionKeyHandle) {
     this.#view = view;
     this.#collection = collection;
     const { state } = collection;
@@ -75,7 +75,7 @@ export class RankIndex {
   }
 
   /** Returns the block that contains `target`, which is either a sort key or a rank. */
-  blockOf(target: Key | number): RankBlock {
+  blockOf(target: Key | number): RankIndexBlockStart {
     let start = "";
     let rank = 0;
     for (let id = this.#root; id !== 0;) {
@@ -97,21 +97,21 @@ export class RankIndex {
    * Updates the index for an added or removed member. The collection's count must already include
    * the change.
    */
-  count(place: Key, delta: 1 | -1): void {
-    if (delta === 1) this.first.added(place);
-    else this.first.removed(place);
+  count(sortKey: Key, delta: 1 | -1): void {
+    if (delta === 1) this.first.added(sortKey);
+    else this.first.removed(sortKey);
     if (this.#root === 0) {
       const { count } = this.#collection;
-      if (count <= BLOCK_ROWS_MAX) return;
+      if (count <= RANK_BLOCK_MEMBERS_MAX) return;
       this.#root = this.#newNode([{ start: "", child: 0, count }]).child;
       return this.#change("", 0);
     }
-    const isInHead = place < this.#headEnd;
+    const isInHead = sortKey < this.#headEnd;
     if (isInHead) this.#headDelta += delta;
     if (isInHead && Math.abs(this.#headDelta) < HEAD_DELTA_MAX) return;
     if (this.#headDelta !== 0) this.#change("", this.#headDelta);
     this.#headDelta = 0;
-    if (!isInHead) this.#change(place, delta);
+    if (!isInHead) this.#change(sortKey, delta);
   }
 
   /** Writes the nodes, and the collection's state. */
@@ -141,13 +141,13 @@ export class RankIndex {
     return state;
   }
 
-  #change(place: Key, delta: number): void {
-    const path = this.#pathTo(place);
+  #change(sortKey: Key, delta: number): void {
+    const path = this.#pathTo(sortKey);
     for (const { node, at } of path) node.addToCount(at, delta);
     const block = path.at(-1);
     if (block === undefined) return;
     const count = block.node.countAt(block.at);
-    if (count > 0 && count <= BLOCK_ROWS_MAX) return;
+    if (count > 0 && count <= RANK_BLOCK_MEMBERS_MAX) return;
     this.#replace(path, count === 0 ? [] : this.#halves(path, count));
     while (this.#root !== 0 && this.#node(this.#root).length === 1) {
       const root = this.#node(this.#root);
@@ -160,11 +160,11 @@ export class RankIndex {
         ?.node.startAt(1) ?? "";
   }
 
-  #pathTo(place: Key): Step[] {
+  #pathTo(sortKey: Key): Step[] {
     const path: Step[] = [];
     for (let id = this.#root; id !== 0;) {
       const node = this.#node(id);
-      const at = node.find(place);
+      const at = node.find(sortKey);
       path.push({ node, at });
       id = node.childAt(at);
     }
@@ -172,7 +172,7 @@ export class RankIndex {
   }
 
   /** Splits a block, at the shortest key between its two middle rows. */
-  #halves(path: readonly Step[], count: number): RankNodeEntry[] {
+  #halves(path: readonly Step[], count: number): RankIndexNodeEntry[] {
     const bounded = path.findLast(({ at }) => at > 0);
     const start = bounded?.node.startAt(bounded.at) ?? "";
     const order = this.#collection.prefix + sortedSetRowKinds.order;
@@ -194,7 +194,7 @@ export class RankIndex {
    * Replaces the node entry at the end of `path` with zero or two entries, splitting or removing
    * nodes as needed.
    */
-  #replace(path: readonly Step[], others: readonly RankNodeEntry[]): void {
+  #replace(path: readonly Step[], others: readonly RankIndexNodeEntry[]): void {
     const { node, at } = path.at(-1) as Step;
     const slots = node.slots.toSpliced(at, 1, ...others);
     const above = path.slice(0, -1);
@@ -211,20 +211,20 @@ export class RankIndex {
   }
 
   /** Creates a node and returns the entry that points to it from its parent. */
-  #newNode(slots: readonly RankNodeEntry[]): RankNodeEntry {
-    const node = new RankNode(this.#nextId++, noBytes, noBytes);
+  #newNode(slots: readonly RankIndexNodeEntry[]): RankIndexNodeEntry {
+    const node = new RankIndexNode(this.#nextId++, noBytes, noBytes);
     node.slots = slots;
     (this.#nodes ??= new Map()).set(node.id, node);
     return { start: slots[0]?.start ?? "", child: node.id, count: sumOf(slots) };
   }
 
-  #node(id: number): RankNode {
+  #node(id: number): RankIndexNode {
     const known = this.#nodes?.get(id);
     if (known !== undefined) return known;
     const shape = this.#view.get(this.#rowOf(sortedSetRowKinds.shape, id));
     const counts = this.#view.get(this.#rowOf(sortedSetRowKinds.counts, id));
     if (shape === undefined || counts === undefined) throw this.#damaged();
-    const node = new RankNode(id, asBuffer(shape), asBuffer(counts));
+    const node = new RankIndexNode(id, asBuffer(shape), asBuffer(counts));
     (this.#nodes ??= new Map()).set(id, node);
     return node;
   }
@@ -239,6 +239,6 @@ export class RankIndex {
   }
 }
 
-function sumOf(slots: readonly RankNodeEntry[]): number {
+function sumOf(slots: readonly RankIndexNodeEntry[]): number {
   return slots.reduce((sum, { count }) => sum + count, 0);
 }

@@ -15,13 +15,13 @@ import type { Key } from "../../../base/key.ts";
 const COUNT_BYTES = 4;
 const SLOT_BYTES = 8;
 
-export interface RankNodeEntry {
+export interface RankIndexNodeEntry {
   readonly start: Key;
   readonly child: number;
   readonly count: number;
 }
 
-export class RankNode {
+export class RankIndexNode {
   readonly id: number;
   shape: Buffer;
   counts: Buffer;
@@ -50,13 +50,13 @@ export class RankNode {
     return decodeLatin1(this.shape, this.#startOffset(at), this.#startOffset(at + 1));
   }
 
-  /** Returns the index of the node entry that covers the sort key `place`. */
-  find(place: Key): number {
+  /** Returns the index of the node entry that covers the sort key `sortKey`. */
+  find(sortKey: Key): number {
     let low = 1;
     let high = this.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (this.#isBefore(place, middle)) high = middle;
+      if (this.#isBefore(sortKey, middle)) high = middle;
       else low = middle + 1;
     }
     return low - 1;
@@ -72,14 +72,14 @@ export class RankNode {
     this.counts.writeUInt32LE(this.countAt(at) + delta, COUNT_BYTES * at);
   }
 
-  get slots(): readonly RankNodeEntry[] {
+  get slots(): readonly RankIndexNodeEntry[] {
     return Array.from({ length: this.length }, (_, at) => {
       return { start: this.startAt(at), child: this.childAt(at), count: this.countAt(at) };
     });
   }
 
   /** Replaces all entries of the node. An empty node is deleted when the index is saved. */
-  set slots(slots: readonly RankNodeEntry[]) {
+  set slots(slots: readonly RankIndexNodeEntry[]) {
     const starts = slots.map(({ start }) => start).join("");
     let end = SLOT_BYTES * slots.length;
     this.shape = Buffer.allocUnsafe(end + starts.length);
@@ -98,12 +98,12 @@ export class RankNode {
     return at === 0 ? SLOT_BYTES * this.length : this.shape.readUInt32LE(SLOT_BYTES * at - 4);
   }
 
-  #isBefore(place: Key, at: number): boolean {
+  #isBefore(sortKey: Key, at: number): boolean {
     const from = this.#startOffset(at);
     const length = this.#startOffset(at + 1) - from;
     for (let i = 0; i < length; i++) {
-      if (i === place.length) return true;
-      const difference = place.charCodeAt(i) - (this.shape[from + i] as number);
+      if (i === sortKey.length) return true;
+      const difference = sortKey.charCodeAt(i) - (this.shape[from + i] as number);
       if (difference !== 0) return difference < 0;
     }
     return false;

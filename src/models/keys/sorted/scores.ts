@@ -11,7 +11,7 @@ const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
  * Encodes a score as a sortable big-endian double: the sign bit is flipped, or all bits if the
  * score is negative. -0 becomes 0.
  */
-export function scoreKey(score: number): Key {
+export function encodeSortableScore(score: number): Key {
   bits.setFloat64(0, score + 0);
   const flip = score < 0 ? -1 : 0;
   const high = bits.getInt32(0) ^ (flip | SIGN);
@@ -28,7 +28,7 @@ export function scoreKey(score: number): Key {
   );
 }
 
-export function readScoreKey(key: Key, at: number): number {
+export function decodeSortableScore(key: Key, at: number): number {
   const high = readKeyU32(key, at);
   const flip = high < SIGN ? -1 : 0;
   bits.setInt32(0, high ^ (flip | SIGN));
@@ -60,7 +60,7 @@ export function parseScore(text: string): number {
 }
 
 /** Formats a score like C's "%.17g". */
-export function scoreText(score: number): string {
+export function formatScore(score: number): string {
   if (Number.isSafeInteger(score)) return String(score);
   if (!Number.isFinite(score)) return score > 0 ? "inf" : "-inf";
   const [digits = "", power = ""] = score.toExponential(16).split("e");

@@ -6,7 +6,7 @@ import { reportSeedOnFailure, seeds } from "../../../../test/support/torture.ts"
 import { compareKeys } from "../../../base/key.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { parseScore, readScoreKey, scoreKey, scoreText } from "./scores.ts";
+import { parseScore, decodeSortableScore, encodeSortableScore, formatScore } from "./scores.ts";
 import type { ScoredMember } from "./sorted-set.ts";
 import {
   addToSortedSet,
@@ -91,9 +91,9 @@ test("scores keep their order in row keys, and their value in texts", () => {
   const score = fc.double({ noNaN: true });
   fc.assert(
     fc.property(score, score, (a, b) => {
-      assert.equal(scoreKey(a) < scoreKey(b), a < b);
-      assert.equal(readScoreKey(scoreKey(a), 0), a + 0);
-      assert.equal(parseScore(scoreText(a)), a + 0);
+      assert.equal(encodeSortableScore(a) < encodeSortableScore(b), a < b);
+      assert.equal(decodeSortableScore(encodeSortableScore(a), 0), a + 0);
+      assert.equal(parseScore(formatScore(a)), a + 0);
     }),
     { numRuns: 1_000 },
   );

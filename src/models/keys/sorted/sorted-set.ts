@@ -5,7 +5,7 @@
  *   "s" score member    empty, or the member if it is long
  *
  * The encoded score followed by the member is the member's *sort key*, which variables call
- * `place`.
+ * `sortKey`.
  *
  * Long members with the same score and the same first bytes are *tied*: their rows are ordered by
  * hash. A reader sorts these members and assigns the n-th member to the n-th row.
@@ -16,17 +16,22 @@ import type { Key } from "../../../base/key.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
-import type { Collection } from "../collection.ts";
+import type { CollectionKeyHandle } from "../collection.ts";
 import {
   LONG_MEMBER_BYTES_MIN,
   memberKeySuffix,
-  memberRowValue,
+  encodeMemberRowValue,
   randomSample,
 } from "../members.ts";
 import type { MemberPage } from "../members.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
-import { BLOCK_ROWS_MAX, sortKeyUpperBound, RankIndex, sortedSetRowKinds } from "./rank-index.ts";
-import { readScoreKey, SCORE_BYTES, scoreKey } from "./scores.ts";
+import {
+  RANK_BLOCK_MEMBERS_MAX,
+  sortKeyUpperBound,
+  RankIndex,
+  sortedSetRowKinds,
+} from "./rank-index.ts";
+import { decodeSortableScore, SCORE_BYTES, encodeSortableScore } from "./scores.ts";
 
 export interface ScoredMember {
   readonly member: Key;
@@ -49,17 +54,17 @@ export interface SortedSetSlice {
   readonly limit: number;
 }
 
-export const allSortKeys: SortKeyRange = { start: "", end: sortKeyUpperBound };
+export const fullSortKeyRange: SortKeyRange = { start: "", end: sortKeyUpperBound };
 
 export class SortedSet {
-  readonly collection: Collection;
+  readonly collection: CollectionKeyHandle;
   readonly #view: ReadView;
   readonly #members: Key;
   readonly #order: Key;
   #index: RankIndex | undefined;
 
   /** To modify the set, pass the transaction as `view` and finish with save(). */
-  constructor(view: ReadView, collection: Collection) {
+  constructor(view: ReadView, collection: CollectionKeyHandle) {
     this.#view = view;
     this.collection = collection;
     this.#members = collection.prefix + sortedSetRowKinds.member;
@@ -79,19 +84,19 @@ export class SortedSet {
   /** Adds or updates a member. `before` is its current score, or undefined if it is new. */
   set(tx: Transaction, { member, score }: ScoredMember, before: number | undefined): void {
     const tail = memberKeySuffix(member);
-    if (before !== undefined) this.#removeSortKey(tx, scoreKey(before) + tail);
+    if (before !== undefined) this.#removeSortKey(tx, encodeSortableScore(before) + tail);
     tx.reserve(this.#members + tail, SCORE_BYTES).writeDoubleLE(score + 0);
-    const place = scoreKey(score) + tail;
-    tx.put(this.#order + place, memberRowValue(member));
+    const sortKey = encodeSortableScore(score) + tail;
+    tx.put(this.#order + sortKey, encodeMemberRowValue(member));
     this.collection.count++;
-    this.#ranks.count(place, 1);
+    this.#ranks.count(sortKey, 1);
   }
 
   /** Removes a member, which must be in the set with exactly this score. */
   remove(tx: Transaction, { member, score }: ScoredMember): void {
     const tail = memberKeySuffix(member);
     tx.delete(this.#members + tail);
-    this.#removeSortKey(tx, scoreKey(score) + tail);
+    this.#removeSortKey(tx, encodeSortableScore(score) + tail);
   }
 
   /**
@@ -99,16 +104,16 @@ export class SortedSet {
    * read().
    */
   peekCachedLowest(): ScoredMember | undefined {
-    if (this.size <= BLOCK_ROWS_MAX) return undefined;
+    if (this.size <= RANK_BLOCK_MEMBERS_MAX) return undefined;
     const { first } = this.#ranks;
     // Refill from the last cached key, so that the scan does not step over rows deleted by earlier
     // pops.
     const left = first.isNearlyEmpty
       ? first.fill(this.#sortKeysFrom(first.lowest ?? ""))
       : undefined;
-    const place = first.lowest ?? left;
-    if (place === undefined || place.length >= LONG_MEMBER_BYTES_MIN) return undefined;
-    return { member: place.slice(SCORE_BYTES), score: readScoreKey(place, 0) };
+    const sortKey = first.lowest ?? left;
+    if (sortKey === undefined || sortKey.length >= LONG_MEMBER_BYTES_MIN) return undefined;
+    return { member: sortKey.slice(SCORE_BYTES), score: decodeSortableScore(sortKey, 0) };
   }
 
   save(tx: Transaction, event: string): void {
@@ -119,9 +124,9 @@ export class SortedSet {
   /** Returns the bound just before or just after a member, which need not exist. */
   boundAt({ member, score }: ScoredMember, side: "before" | "after"): Key {
     if (member.length < LONG_MEMBER_BYTES_MIN) {
-      return scoreKey(score) + member + (side === "after" ? "\0" : "");
+      return encodeSortableScore(score) + member + (side === "after" ? "\0" : "");
     }
-    const head = scoreKey(score) + member.slice(0, LONG_MEMBER_BYTES_MIN);
+    const head = encodeSortableScore(score) + member.slice(0, LONG_MEMBER_BYTES_MIN);
     for (const [row, tied] of this.#tied(this.#order + head)) {
       if (side === "after" ? tied > member : tied >= member) return row.slice(this.#order.length);
     }
@@ -142,7 +147,7 @@ export class SortedSet {
 
   /** Yields the members of a slice. The caller may remove members during the iteration. */
   *read(slice: SortedSetSlice): Generator<ScoredMember> {
-    const near = slice.skip < BLOCK_ROWS_MAX ? slice : this.#afterSkip(slice);
+    const near = slice.skip < RANK_BLOCK_MEMBERS_MAX ? slice : this.#afterSkip(slice);
     const limit = Math.min(near.skip + near.limit, this.size);
     const memberAt = this.#order.length + SCORE_BYTES;
     let tied: ReadonlyMap<Key, Key> | undefined;
@@ -153,17 +158,17 @@ export class SortedSet {
         tied = this.#tied(row.slice(0, memberAt + LONG_MEMBER_BYTES_MIN));
       }
       const member = value.length > 0 ? (tied?.get(row) as Key) : row.slice(memberAt);
-      yield { member, score: readScoreKey(row, this.#order.length) };
+      yield { member, score: decodeSortableScore(row, this.#order.length) };
     }
   }
 
   all(): Iterable<ScoredMember> {
-    return this.read({ places: allSortKeys, reverse: false, skip: 0, limit: this.size });
+    return this.read({ places: fullSortKeyRange, reverse: false, skip: 0, limit: this.size });
   }
 
   /** Returns the member at `rank`, which must be within the set. */
   at(rank: number): ScoredMember {
-    const [found] = this.read({ places: allSortKeys, reverse: false, skip: rank, limit: 1 });
+    const [found] = this.read({ places: fullSortKeyRange, reverse: false, skip: rank, limit: 1 });
     return found as ScoredMember;
   }
 
@@ -175,7 +180,9 @@ export class SortedSet {
       const score = asBuffer(value).readDoubleLE(0);
       const tail = row.slice(start.length);
       const isLong = tail.length > LONG_MEMBER_BYTES_MIN;
-      const long = isLong ? this.#view.get(this.#order + scoreKey(score) + tail) : undefined;
+      const long = isLong
+        ? this.#view.get(this.#order + encodeSortableScore(score) + tail)
+        : undefined;
       return { member: long === undefined ? tail : keyFromBytes(long), score };
     });
     return { items, next: rows[limit]?.[0].slice(start.length) };
@@ -193,20 +200,20 @@ export class SortedSet {
     return (this.#index ??= new RankIndex(this.#view, this.collection));
   }
 
-  #removeSortKey(tx: Transaction, place: Key): void {
-    tx.delete(this.#order + place);
+  #removeSortKey(tx: Transaction, sortKey: Key): void {
+    tx.delete(this.#order + sortKey);
     this.collection.count--;
-    this.#ranks.count(place, -1);
+    this.#ranks.count(sortKey, -1);
   }
 
   /**
    * Uses the rank index to turn a long skip into a narrower range that selects the same members.
    */
   #afterSkip({ places: { start, end }, reverse, skip, limit }: SortedSetSlice): SortedSetSlice {
-    const places = reverse
+    const sortKeyRange = reverse
       ? { start, end: this.#sortKeyAt(this.rankOf(end) - skip) }
       : { start: this.#sortKeyAt(this.rankOf(start) + skip), end };
-    return { places, reverse, skip: 0, limit };
+    return { places: sortKeyRange, reverse, skip: 0, limit };
   }
 
   #sortKeyAt(rank: number): Key {

@@ -2,30 +2,34 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Collection } from "../collection.ts";
+import { CollectionKeyHandle } from "../collection.ts";
 import { deleteKey } from "../generic.ts";
-import { keyTypes } from "../header.ts";
-import { KeyError } from "../key-error.ts";
-import type { KeyContext } from "../keys.ts";
+import { keyTypeCodes } from "../header.ts";
+import { KeyCommandError } from "../key-error.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
-import { sliceForRangeQuery } from "./ranges.ts";
-import type { RangeQuery, SortedRange } from "./ranges.ts";
-import { allSortKeys, SortedSet } from "./sorted-set.ts";
+import { rangeQueryToSetSlice } from "./ranges.ts";
+import type { SortedSetRangeQuery, SortedSetRange } from "./ranges.ts";
+import { fullSortKeyRange, SortedSet } from "./sorted-set.ts";
 import type { ScoredMember } from "./sorted-set.ts";
 
-const type = keyTypes.zset;
+const type = keyTypeCodes.zset;
 /**
  * The set size from which it is worth checking whether a removal can clear the whole set at once.
  */
 const CLEARED_SIZE_MIN = 1_000;
 
-export function readSortedSet(view: ReadView, keys: KeyContext, key: Key): SortedSet | undefined {
-  const collection = Collection.read(view, keys, { key, type });
+export function readSortedSet(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): SortedSet | undefined {
+  const collection = CollectionKeyHandle.read(view, keys, { key, type });
   return collection && new SortedSet(view, collection);
 }
 
-function findSorted(tx: Transaction, keys: KeyContext, key: Key): SortedSet | undefined {
-  const collection = Collection.find(tx, keys, { key, type });
+function findSorted(tx: Transaction, keys: KeyOperationContext, key: Key): SortedSet | undefined {
+  const collection = CollectionKeyHandle.find(tx, keys, { key, type });
   return collection && new SortedSet(tx, collection);
 }
 
@@ -51,17 +55,17 @@ export interface SortedSetAddResult {
 /** Implements ZADD and ZINCRBY. */
 export function addToSortedSet(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   add: SortedSetAddRequest,
 ): SortedSetAddResult {
   const { key, only, onlyIf, increments = false } = add;
-  const set = new SortedSet(tx, Collection.open(tx, keys, { key, type }));
+  const set = new SortedSet(tx, CollectionKeyHandle.open(tx, keys, { key, type }));
   const result = { added: 0, updated: 0, score: undefined as number | undefined };
   for (const entry of add.entries) {
     const before = set.scoreOf(entry.member);
     if (only === (before === undefined ? "present" : "absent")) continue;
     const score = increments ? entry.score + (before ?? 0) : entry.score;
-    if (Number.isNaN(score)) throw new KeyError("ERR resulting score is not a number (NaN)");
+    if (Number.isNaN(score)) throw new KeyCommandError("ERR resulting score is not a number (NaN)");
     if (before !== undefined && onlyIf !== undefined) {
       if (onlyIf === "greater" ? score <= before : score >= before) continue;
     }
@@ -78,7 +82,7 @@ export function addToSortedSet(
 /** Implements ZREM. Returns the number of removed members. */
 export function removeFromSortedSet(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { key, members }: { readonly key: Key; readonly members: readonly Key[] },
 ): number {
   const set = findSorted(tx, keys, key);
@@ -95,13 +99,13 @@ export function removeFromSortedSet(
 /** Implements ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX. Returns the number removed. */
 export function removeSortedRange(
   tx: Transaction,
-  keys: KeyContext,
-  { key, range }: { readonly key: Key; readonly range: SortedRange },
+  keys: KeyOperationContext,
+  { key, range }: { readonly key: Key; readonly range: SortedSetRange },
 ): number {
   const set = findSorted(tx, keys, key);
   if (set === undefined) return 0;
   const { size } = set;
-  const slice = sliceForRangeQuery(set, { range });
+  const slice = rangeQueryToSetSlice(set, { range });
   const isAll = size >= CLEARED_SIZE_MIN && slice.limit === size;
   if (isAll && set.countIn(slice.places) === size) set.collection.clear(tx);
   else for (const entry of set.read(slice)) set.remove(tx, entry);
@@ -118,14 +122,14 @@ export interface SortedSetPopRequest {
 /** Implements ZPOPMIN and ZPOPMAX. */
 export function popFromSortedSet(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   pop: SortedSetPopRequest,
 ): ScoredMember[] {
   const set = findSorted(tx, keys, pop.key);
   if (set === undefined || pop.count === 0) return [];
   const reverse = pop.end === "max";
   const limit = Math.min(pop.count, set.size);
-  const slice = { places: allSortKeys, reverse, skip: 0, limit };
+  const slice = { places: fullSortKeyRange, reverse, skip: 0, limit };
   const next = limit === 1 && !reverse ? set.peekCachedLowest() : undefined;
   const entries = next === undefined ? collectScoredMembers(set.read(slice)) : [next];
   for (const entry of entries) set.remove(tx, entry);
@@ -134,8 +138,11 @@ export function popFromSortedSet(
 }
 
 /** Implements ZRANGE and its variants. */
-export function readSortedSetRange(set: SortedSet | undefined, query: RangeQuery): ScoredMember[] {
-  return set === undefined ? [] : collectScoredMembers(set.read(sliceForRangeQuery(set, query)));
+export function readSortedSetRange(
+  set: SortedSet | undefined,
+  query: SortedSetRangeQuery,
+): ScoredMember[] {
+  return set === undefined ? [] : collectScoredMembers(set.read(rangeQueryToSetSlice(set, query)));
 }
 
 /** Collects members for a reply. */
@@ -155,7 +162,7 @@ export function collectScoredMembers(entries: Iterable<ScoredMember>): ScoredMem
  */
 export function storeSortedSet(
   tx: Transaction,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   {
     key,
     entries,
@@ -166,7 +173,7 @@ export function storeSortedSet(
     deleteKey(tx, keys, key);
     return 0;
   }
-  const set = new SortedSet(tx, Collection.replacing(tx, keys, { key, type }));
+  const set = new SortedSet(tx, CollectionKeyHandle.replacing(tx, keys, { key, type }));
   for (const entry of entries) set.set(tx, entry, undefined);
   set.save(tx, event);
   return set.size;

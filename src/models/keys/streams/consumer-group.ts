@@ -7,16 +7,16 @@ import { keyAfterPrefix, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { shortenLongName } from "../rows.ts";
-import { allIds } from "./stream-id.ts";
-import type { IdRange, StreamId } from "./stream-id.ts";
+import { fullStreamIdRange } from "./stream-id.ts";
+import type { StreamIdRange, StreamId } from "./stream-id.ts";
 import {
   decodeConsumer,
   decodeGroup,
-  decodePending,
+  decodePendingEntry,
   encodeConsumer,
   encodeGroup,
-  encodePending,
-  rowsById,
+  encodePendingEntry,
+  scanRowsInIdRange,
 } from "./stream-rows.ts";
 import type { Consumer, GroupState, PendingEntry } from "./stream-rows.ts";
 import type { Stream } from "./stream.ts";
@@ -95,7 +95,7 @@ export class ConsumerGroup {
     const consumer = this.consumer(name);
     if (consumer === undefined) return 0;
     const owned = this.#ownedBy(consumer);
-    const ids = Array.from(rowsById(tx, owned, allIds), ([id]) => id);
+    const ids = Array.from(scanRowsInIdRange(tx, owned, fullStreamIdRange), ([id]) => id);
     for (const id of ids) tx.delete(this.#pendingRow(id));
     if (ids.length > 0) tx.deleteRange(owned, keyAfterPrefix(owned));
     tx.delete(this.#consumerRow(name));
@@ -108,14 +108,14 @@ export class ConsumerGroup {
 
   pending(id: StreamId): PendingEntry | undefined {
     const row = this.stream.view.get(this.#pendingRow(id));
-    return row && decodePending(id, row);
+    return row && decodePendingEntry(id, row);
   }
 
   /** Yields the pending entries in a range, for `consumer` or, by default, for the whole group. */
-  *pendingIn(range: IdRange, consumer?: Consumer): Generator<PendingEntry, void> {
+  *pendingIn(range: StreamIdRange, consumer?: Consumer): Generator<PendingEntry, void> {
     const prefix = consumer === undefined ? this.#pendingRow("") : this.#ownedBy(consumer);
-    for (const [id, row] of rowsById(this.stream.view, prefix, range)) {
-      yield consumer === undefined ? decodePending(id, row) : (this.pending(id) ?? damaged());
+    for (const [id, row] of scanRowsInIdRange(this.stream.view, prefix, range)) {
+      yield consumer === undefined ? decodePendingEntry(id, row) : (this.pending(id) ?? damaged());
     }
   }
 
@@ -126,7 +126,7 @@ export class ConsumerGroup {
       if (before !== undefined) this.#count(tx, before, -1);
       this.#count(tx, entry, 1);
     }
-    tx.put(this.#pendingRow(entry.id), encodePending(entry));
+    tx.put(this.#pendingRow(entry.id), encodePendingEntry(entry));
     tx.useReserve(DELIVERY_BYTES + entry.consumer.length);
   }
 

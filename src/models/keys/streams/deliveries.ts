@@ -3,8 +3,13 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import type { ConsumerGroup } from "./consumer-group.ts";
-import { adjacentId, allIds, highestId, lowestId } from "./stream-id.ts";
-import type { IdRange, StreamId } from "./stream-id.ts";
+import {
+  adjacentStreamId,
+  fullStreamIdRange,
+  highestStreamId,
+  lowestStreamId,
+} from "./stream-id.ts";
+import type { StreamIdRange, StreamId } from "./stream-id.ts";
 import type { PendingEntry, StreamState } from "./stream-rows.ts";
 import type { StreamEntry } from "./stream.ts";
 
@@ -33,7 +38,7 @@ export function deliverNewEntries(
   group.touchConsumer(tx, consumer);
   for (const { id } of entries) {
     const canCount = state.entriesRead !== ENTRIES_READ_UNKNOWN && !hasGapsFrom(stream, id);
-    state.entriesRead = canCount ? state.entriesRead + 1 : entriesAddedUpTo(stream, id);
+    state.entriesRead = canCount ? state.entriesRead + 1 : countEntriesAddedUpTo(stream, id);
     state.lastId = id;
     if (!read.noAck) group.putPending(tx, { id, consumer, deliveredAt: stream.now, deliveries: 1 });
   }
@@ -51,9 +56,15 @@ export function redeliverPending(
 ): StreamEntry[] {
   const { stream } = group;
   const consumer = group.touchConsumer(tx, read.consumer);
-  const start = adjacentId(read.after, 1) ?? highestId;
-  const range = { start, end: highestId, count: read.count, consumer: consumer.name, minIdleMs: 0 };
-  const entries = listPending(group, range).map((pending) => {
+  const start = adjacentStreamId(read.after, 1) ?? highestStreamId;
+  const range = {
+    start,
+    end: highestStreamId,
+    count: read.count,
+    consumer: consumer.name,
+    minIdleMs: 0,
+  };
+  const entries = listPendingEntries(group, range).map((pending) => {
     const entry = stream.get(pending.id, read.limit);
     const again = { ...pending, deliveredAt: stream.now, deliveries: pending.deliveries + 1 };
     if (entry.fields !== undefined) group.putPending(tx, again);
@@ -64,24 +75,31 @@ export function redeliverPending(
 }
 
 /** Implements XACK. Returns the number of entries that were pending. */
-export function acknowledge(tx: Transaction, group: ConsumerGroup, ids: readonly StreamId[]) {
+export function acknowledgeEntries(
+  tx: Transaction,
+  group: ConsumerGroup,
+  ids: readonly StreamId[],
+) {
   const count = ids.filter((id) => group.deletePending(tx, id)).length;
   if (count > 0) group.save(tx);
   return count;
 }
 
-export interface PendingRange extends IdRange {
+export interface PendingEntriesQuery extends StreamIdRange {
   readonly consumer: Key | undefined;
   readonly minIdleMs: number;
 }
 
 /** Implements XPENDING with a range. */
-export function listPending(group: ConsumerGroup, range: PendingRange): PendingEntry[] {
+export function listPendingEntries(
+  group: ConsumerGroup,
+  range: PendingEntriesQuery,
+): PendingEntry[] {
   const consumer = range.consumer === undefined ? undefined : group.consumer(range.consumer);
   if (range.count <= 0 || consumer?.name !== range.consumer) return [];
   const limit = new ResultSizeLimiter();
   const found: PendingEntry[] = [];
-  for (const entry of group.pendingIn({ ...range, count: allIds.count }, consumer)) {
+  for (const entry of group.pendingIn({ ...range, count: fullStreamIdRange.count }, consumer)) {
     if (pendingEntryIdleMs(group, entry) < range.minIdleMs) continue;
     limit.add(entry.consumer.length);
     if (found.push(entry) === range.count) break;
@@ -128,9 +146,9 @@ export function claimIdleEntries(
   claim: StreamClaimOptions & { readonly start: StreamId; readonly count: number },
 ): { readonly next: StreamId; readonly claimed: StreamId[]; readonly deleted: StreamId[] } {
   const chosen: StreamId[] = [];
-  let next = lowestId;
+  let next = lowestStreamId;
   let attempts = claim.count * ATTEMPTS_PER_ENTRY;
-  for (const entry of group.pendingIn({ ...allIds, start: claim.start })) {
+  for (const entry of group.pendingIn({ ...fullStreamIdRange, start: claim.start })) {
     const { id } = entry;
     if (attempts-- === 0 || chosen.length === claim.count) {
       next = id;
@@ -175,7 +193,7 @@ export function consumerGroupLag({ stream, state }: ConsumerGroup): number | und
   if (entriesAdded === 0) return 0;
   const isCounted =
     state.entriesRead !== ENTRIES_READ_UNKNOWN && !hasGapsFrom(stream, state.lastId);
-  const read = isCounted ? state.entriesRead : entriesAddedUpTo(stream, state.lastId);
+  const read = isCounted ? state.entriesRead : countEntriesAddedUpTo(stream, state.lastId);
   return read === ENTRIES_READ_UNKNOWN ? undefined : entriesAdded - read;
 }
 
@@ -193,7 +211,7 @@ function hasGapsFrom({ length, state }: StreamCounters, id: StreamId): boolean {
  * Returns the number of entries ever added up to `id`, or ENTRIES_READ_UNKNOWN if `id` is not at an
  * end of the stream.
  */
-export function entriesAddedUpTo(stream: StreamCounters, id: StreamId): number {
+export function countEntriesAddedUpTo(stream: StreamCounters, id: StreamId): number {
   const { entriesAdded, firstId, lastId } = stream.state;
   if (id > lastId) return ENTRIES_READ_UNKNOWN;
   if (id === lastId || stream.length === 0) return entriesAdded;

@@ -1,15 +1,21 @@
 /** The operations that change the entries of a stream, as in Redis 7. */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { KeyError, noSuchKeyMessage } from "../key-error.ts";
+import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
 import { notifyKeyChanged } from "../keys.ts";
-import type { KeyContext } from "../keys.ts";
-import { adjacentId, ID_BYTES, encodeIdPart, lowestId, lowestIdPart } from "./stream-id.ts";
+import type { KeyOperationContext } from "../keys.ts";
+import {
+  adjacentStreamId,
+  STREAM_ID_BYTES,
+  encodeStreamIdHalf,
+  lowestStreamId,
+  lowestStreamIdHalf,
+} from "./stream-id.ts";
 import type { StreamId } from "./stream-id.ts";
 import { Stream } from "./stream.ts";
 import type { StreamTrimOptions } from "./stream.ts";
 
-export interface NewEntry {
+export interface AddStreamEntryRequest {
   readonly key: Key;
   /**
    * A full id, or only its milliseconds to get the next sequence number, or undefined to use the
@@ -26,10 +32,14 @@ export interface NewEntry {
  * Implements XADD. Returns the new id, or undefined if `onlyIfExists` is set and the stream is
  * missing.
  */
-export function addEntry(tx: Transaction, keys: KeyContext, entry: NewEntry): StreamId | undefined {
+export function addEntry(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  entry: AddStreamEntryRequest,
+): StreamId | undefined {
   const { key, fields, trim, onlyIfExists = false } = entry;
-  if (entry.id === lowestId) {
-    throw new KeyError("ERR The ID specified in XADD must be greater than 0-0");
+  if (entry.id === lowestStreamId) {
+    throw new KeyCommandError("ERR The ID specified in XADD must be greater than 0-0");
   }
   const stream = onlyIfExists ? Stream.find(tx, keys, key) : Stream.open(tx, keys, key);
   if (stream === undefined) return undefined;
@@ -42,16 +52,18 @@ export function addEntry(tx: Transaction, keys: KeyContext, entry: NewEntry): St
 }
 
 function newId({ state, now }: Stream, wanted: Key | undefined): StreamId {
-  const next = adjacentId(state.lastId, 1);
+  const next = adjacentStreamId(state.lastId, 1);
   if (next === undefined) {
     const text = "The stream has exhausted the last possible ID, unable to add more items";
-    throw new KeyError(`ERR ${text}`);
+    throw new KeyCommandError(`ERR ${text}`);
   }
   const lowest =
-    wanted?.length === ID_BYTES ? wanted : (wanted ?? encodeIdPart(now)) + lowestIdPart;
+    wanted?.length === STREAM_ID_BYTES
+      ? wanted
+      : (wanted ?? encodeStreamIdHalf(now)) + lowestStreamIdHalf;
   const id = lowest > next ? lowest : next;
   if (wanted === undefined || id.startsWith(wanted)) return id;
-  throw new KeyError(
+  throw new KeyCommandError(
     "ERR The ID specified in XADD is equal or smaller than the target stream top item",
   );
 }
@@ -70,7 +82,7 @@ export function trimStream(tx: Transaction, stream: Stream, trim: StreamTrimOpti
   return removed;
 }
 
-export interface SetStreamIdRequest {
+export interface SetStreamLastIdRequest {
   readonly key: Key;
   readonly id: StreamId;
   readonly entriesAdded: number | undefined;
@@ -79,21 +91,25 @@ export interface SetStreamIdRequest {
 }
 
 /** Implements XSETID. */
-export function setStreamId(tx: Transaction, keys: KeyContext, position: SetStreamIdRequest): void {
+export function setStreamLastId(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  position: SetStreamLastIdRequest,
+): void {
   const stream = Stream.find(tx, keys, position.key);
-  if (stream === undefined) throw new KeyError(noSuchKeyMessage);
+  if (stream === undefined) throw new KeyCommandError(noSuchKeyMessage);
   const { state } = stream;
   const { id, entriesAdded = state.entriesAdded, maxDeletedId } = position;
-  if (id < (stream.lastEntry()?.id ?? lowestId))
+  if (id < (stream.lastEntry()?.id ?? lowestStreamId))
     throw xsetidTooSmallError("ID", "the target stream top item");
   if (entriesAdded < stream.length)
     throw xsetidTooSmallError("entries_added", "the target stream length");
   stream.setLastId(tx, id);
   state.entriesAdded = entriesAdded;
-  if (maxDeletedId !== lowestId) state.maxDeletedId = maxDeletedId;
+  if (maxDeletedId !== lowestStreamId) state.maxDeletedId = maxDeletedId;
   stream.save(tx, "xsetid");
 }
 
-export function xsetidTooSmallError(argument: string, bound: string): KeyError {
-  return new KeyError(`ERR The ${argument} specified in XSETID is smaller than ${bound}`);
+export function xsetidTooSmallError(argument: string, bound: string): KeyCommandError {
+  return new KeyCommandError(`ERR The ${argument} specified in XSETID is smaller than ${bound}`);
 }

@@ -4,7 +4,7 @@ import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import type { IdRange, StreamId } from "./stream-id.ts";
+import type { StreamIdRange, StreamId } from "./stream-id.ts";
 
 /** The stream's part of the key's header. */
 export interface StreamState {
@@ -62,7 +62,7 @@ export interface PendingEntry {
 const STATE_BYTES = 86;
 const newState = Buffer.alloc(STATE_BYTES);
 
-export function decodeState(state: Buffer): StreamState {
+export function decodeStreamState(state: Buffer): StreamState {
   const bytes = state.length === 0 ? newState : state;
   const ids = decodeLatin1(bytes, 0, 64);
   return {
@@ -79,7 +79,7 @@ export function decodeState(state: Buffer): StreamState {
   };
 }
 
-export function encodeState(state: StreamState): Buffer {
+export function encodeStreamState(state: StreamState): Buffer {
   const bytes = Buffer.allocUnsafe(STATE_BYTES);
   bytes.write(state.lastId + state.firstId + state.maxDeletedId + state.headLastId, "latin1");
   bytes.writeUInt16LE(state.headCount, 64);
@@ -91,7 +91,7 @@ export function encodeState(state: StreamState): Buffer {
   return bytes;
 }
 
-export function decodeFields(row: Uint8Array): Buffer[] {
+export function decodeEntryFields(row: Uint8Array): Buffer[] {
   const bytes = asBuffer(row);
   const fields: Buffer[] = [];
   for (let at = 0; at < bytes.length;) {
@@ -102,7 +102,7 @@ export function decodeFields(row: Uint8Array): Buffer[] {
   return fields;
 }
 
-export function putFields(tx: Transaction, row: Key, fields: readonly Uint8Array[]): void {
+export function putEntryFields(tx: Transaction, row: Key, fields: readonly Uint8Array[]): void {
   const bytes = tx.reserve(
     row,
     fields.reduce((sum, field) => sum + 4 + field.length, 0),
@@ -154,13 +154,13 @@ export function encodeConsumer(consumer: Consumer): Buffer {
   return bytes;
 }
 
-export function decodePending(id: StreamId, row: Uint8Array): PendingEntry {
+export function decodePendingEntry(id: StreamId, row: Uint8Array): PendingEntry {
   const bytes = asBuffer(row);
   const consumer = decodeLatin1(bytes, 14, bytes.length);
   return { id, consumer, deliveredAt: bytes.readUIntLE(0, 6), deliveries: bytes.readDoubleLE(6) };
 }
 
-export function encodePending(entry: PendingEntry): Buffer {
+export function encodePendingEntry(entry: PendingEntry): Buffer {
   const bytes = withName(14, entry.consumer);
   bytes.writeUIntLE(entry.deliveredAt, 0, 6);
   bytes.writeDoubleLE(entry.deliveries, 6);
@@ -168,7 +168,11 @@ export function encodePending(entry: PendingEntry): Buffer {
 }
 
 /** Yields [id, value] for the rows whose key is `prefix` followed by an id in the range. */
-export function* rowsById(view: ReadView, prefix: Key, range: IdRange): Generator<Row, void> {
+export function* scanRowsInIdRange(
+  view: ReadView,
+  prefix: Key,
+  range: StreamIdRange,
+): Generator<Row, void> {
   const { start, end, count, reverse = false } = range;
   if (start > end || count <= 0) return;
   const options = count < 2 ** 31 ? { reverse, limit: count } : { reverse };

@@ -9,12 +9,12 @@ import { ResultSizeLimiter } from "../result-limit.ts";
 import { ConsumerGroup } from "./consumer-group.ts";
 import { claimIdleEntries, deliverNewEntries } from "./deliveries.ts";
 import { addEntry, trimStream } from "./entries.ts";
-import { allIds, lowestId } from "./stream-id.ts";
+import { fullStreamIdRange, lowestStreamId } from "./stream-id.ts";
 import { Stream } from "./stream.ts";
 
 const key = "stream";
 const entry = { key, id: undefined, fields: [Buffer.from("f"), Buffer.from("v")] };
-const exact = { maxLength: Infinity, minId: lowestId, isApproximate: false, limit: Infinity };
+const exact = { maxLength: Infinity, minId: lowestStreamId, isApproximate: false, limit: Infinity };
 
 for (const seed of seeds(1, 1)) {
   test(`a stream behaves as an array and leaves no rows, seed ${seed}`, async () => {
@@ -34,14 +34,14 @@ for (const seed of seeds(1, 1)) {
           assert.equal(stream.trim(tx, { ...exact, ...rule }), model.splice(0, index).length);
         } else {
           for (const id of model.splice(index, 2)) assert.ok(stream.delete(tx, id));
-          stream.setLastId(tx, model.at(-1) ?? lowestId);
+          stream.setLastId(tx, model.at(-1) ?? lowestStreamId);
         }
         stream.save(tx, undefined);
         assert.deepEqual(
-          stream.range(allIds).map(({ id }) => id),
+          stream.range(fullStreamIdRange).map(({ id }) => id),
           model,
         );
-        assert.equal(stream.state.firstId, model[0] ?? lowestId);
+        assert.equal(stream.state.firstId, model[0] ?? lowestStreamId);
       });
     }
     db.run((tx, at) => trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 0 }));
@@ -87,7 +87,7 @@ test("entries are claimed once idle, and a destroyed group leaves no rows", asyn
   const name = "\0".repeat(3_000);
   const id = db.run((tx, at) => addEntry(tx, at, entry));
   db.run((tx, at) => {
-    const position = { lastId: lowestId, entriesRead: 0 };
+    const position = { lastId: lowestStreamId, entriesRead: 0 };
     const group = ConsumerGroup.create(Stream.open(tx, at, key), name, position);
     deliverNewEntries(tx, group, {
       consumer: name,
@@ -96,7 +96,7 @@ test("entries are claimed once idle, and a destroyed group leaves no rows", asyn
       limit: new ResultSizeLimiter(),
     });
   });
-  const claim = { consumer: "b", minIdleMs: 100, justIds: false, start: lowestId, count: 1 };
+  const claim = { consumer: "b", minIdleMs: 100, justIds: false, start: lowestStreamId, count: 1 };
   for (const expected of [[], [id], []]) {
     await db.pass(50);
     db.run((tx, at) => {

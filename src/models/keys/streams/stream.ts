@@ -10,13 +10,24 @@ import { joinKey } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Collection } from "../collection.ts";
-import { keyTypes } from "../header.ts";
-import type { KeyContext } from "../keys.ts";
+import { CollectionKeyHandle } from "../collection.ts";
+import { keyTypeCodes } from "../header.ts";
+import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
-import { adjacentId, allIds, highestId, lowestId } from "./stream-id.ts";
-import type { IdRange, StreamId } from "./stream-id.ts";
-import { decodeFields, decodeState, encodeState, putFields, rowsById } from "./stream-rows.ts";
+import {
+  adjacentStreamId,
+  fullStreamIdRange,
+  highestStreamId,
+  lowestStreamId,
+} from "./stream-id.ts";
+import type { StreamIdRange, StreamId } from "./stream-id.ts";
+import {
+  decodeEntryFields,
+  decodeStreamState,
+  encodeStreamState,
+  putEntryFields,
+  scanRowsInIdRange,
+} from "./stream-rows.ts";
 import type { StreamState } from "./stream-rows.ts";
 
 export const BLOCK_ENTRIES_DEFAULT = 100;
@@ -31,7 +42,7 @@ const BLOCK_BYTES = 4096;
  * flush.
  */
 const POINT_DELETES_MAX = 64;
-const type = keyTypes.stream;
+const type = keyTypeCodes.stream;
 
 export interface StreamEntry {
   readonly id: StreamId;
@@ -59,28 +70,28 @@ export class Stream {
   readonly state: StreamState;
   /** The wall-clock time of the command, in Unix ms. */
   readonly now: number;
-  readonly #collection: Collection;
+  readonly #collection: CollectionKeyHandle;
   readonly #entries: Key;
   readonly #blocks: Key;
 
   /** Opens a stream for reading. Returns undefined if the key does not exist. Throws WRONGTYPE. */
-  static read(view: ReadView, keys: KeyContext, key: Key): Stream | undefined {
-    const collection = Collection.read(view, keys, { key, type });
+  static read(view: ReadView, keys: KeyOperationContext, key: Key): Stream | undefined {
+    const collection = CollectionKeyHandle.read(view, keys, { key, type });
     return collection && new Stream(view, collection, keys.now);
   }
 
-  static find(tx: Transaction, keys: KeyContext, key: Key): Stream | undefined {
-    const collection = Collection.find(tx, keys, { key, type });
+  static find(tx: Transaction, keys: KeyOperationContext, key: Key): Stream | undefined {
+    const collection = CollectionKeyHandle.find(tx, keys, { key, type });
     return collection && new Stream(tx, collection, keys.now);
   }
 
-  static open(tx: Transaction, keys: KeyContext, key: Key): Stream {
-    return new Stream(tx, Collection.open(tx, keys, { key, type }), keys.now);
+  static open(tx: Transaction, keys: KeyOperationContext, key: Key): Stream {
+    return new Stream(tx, CollectionKeyHandle.open(tx, keys, { key, type }), keys.now);
   }
 
-  private constructor(view: ReadView, collection: Collection, now: number) {
+  private constructor(view: ReadView, collection: CollectionKeyHandle, now: number) {
     this.view = view;
-    this.state = decodeState(collection.state);
+    this.state = decodeStreamState(collection.state);
     this.now = now;
     this.#collection = collection;
     this.#entries = `${collection.prefix}e`;
@@ -104,19 +115,19 @@ export class Stream {
     return this.view.get(this.#entries + id) !== undefined;
   }
 
-  range(range: IdRange, limit = new ResultSizeLimiter()): StreamEntry[] {
+  range(range: StreamIdRange, limit = new ResultSizeLimiter()): StreamEntry[] {
     if (this.length === 0 || range.start > this.state.lastId) return [];
-    const rows = rowsById(this.view, this.#entries, range);
+    const rows = scanRowsInIdRange(this.view, this.#entries, range);
     return Array.from(rows, ([id, row]) => ({ id, fields: fieldsOf(row, limit) }));
   }
 
   after(id: StreamId, count: number, limit?: ResultSizeLimiter): StreamEntry[] {
-    const start = adjacentId(id, 1);
-    return start === undefined ? [] : this.range({ start, end: highestId, count }, limit);
+    const start = adjacentStreamId(id, 1);
+    return start === undefined ? [] : this.range({ start, end: highestStreamId, count }, limit);
   }
 
   lastEntry(): StreamEntry | undefined {
-    return this.range({ ...allIds, count: 1, reverse: true })[0];
+    return this.range({ ...fullStreamIdRange, count: 1, reverse: true })[0];
   }
 
   /** Appends an entry, whose id must be greater than the stream's last id. */
@@ -138,7 +149,7 @@ export class Stream {
         state.headCount = count;
       }
     }
-    putFields(tx, joinKey(this.#entries, id), fields);
+    putEntryFields(tx, joinKey(this.#entries, id), fields);
     if (this.#collection.count++ === 0) state.firstId = id;
     state.lastId = id;
     state.openCount++;
@@ -156,7 +167,7 @@ export class Stream {
     this.#collection.count--;
     this.#putBlock(tx, { ...block, count: block.count - 1 });
     if (id > state.maxDeletedId) state.maxDeletedId = id;
-    if (id === state.firstId) state.firstId = this.#idsFrom(id, 1)[0] ?? lowestId;
+    if (id === state.firstId) state.firstId = this.#idsFrom(id, 1)[0] ?? lowestStreamId;
     if (id <= state.headLastId) this.#readHead();
     return true;
   }
@@ -186,7 +197,7 @@ export class Stream {
 
   /** Writes the stream's header and queues the keyspace notification. */
   save(tx: Transaction, event: string | undefined): void {
-    this.#collection.state = encodeState(this.state);
+    this.#collection.state = encodeStreamState(this.state);
     this.#collection.save(tx, event);
   }
 
@@ -218,7 +229,7 @@ export class Stream {
     if (removed > last.count) tx.deleteRange(this.#blocks + state.firstId, this.#blocks + end);
     this.#putBlock(tx, { ...last, count: 0 });
     this.#collection.count -= removed;
-    state.firstId = next ?? lowestId;
+    state.firstId = next ?? lowestStreamId;
     this.#readHead();
   }
 
@@ -227,9 +238,9 @@ export class Stream {
     const { state } = this;
     const head = this.#head();
     const ids: StreamId[] = [];
-    const range = { start: state.firstId, end: highestId, count: head.count + 1 };
-    state.firstId = lowestId;
-    for (const [id] of rowsById(this.view, this.#entries, range)) {
+    const range = { start: state.firstId, end: highestStreamId, count: head.count + 1 };
+    state.firstId = lowestStreamId;
+    for (const [id] of scanRowsInIdRange(this.view, this.#entries, range)) {
       if (this.length - ids.length <= maxLength && id >= minId) {
         state.firstId = id;
         break;
@@ -244,13 +255,20 @@ export class Stream {
   }
 
   #idsFrom(start: Key, count: number): StreamId[] {
-    const rows = rowsById(this.view, this.#entries, { start, end: highestId, count });
+    const rows = scanRowsInIdRange(this.view, this.#entries, {
+      start,
+      end: highestStreamId,
+      count,
+    });
     return Array.from(rows, ([id]) => id);
   }
 
   /** Yields the blocks in order, starting with the block that contains the id `start`. */
   *#blocksFrom(start: StreamId): Generator<Block, void> {
-    for (const [lastId, row] of rowsById(this.view, this.#blocks, { ...allIds, start })) {
+    for (const [lastId, row] of scanRowsInIdRange(this.view, this.#blocks, {
+      ...fullStreamIdRange,
+      start,
+    })) {
       yield { lastId, count: asBuffer(row).readUInt16LE(), isOpen: false };
     }
     const { lastId, openCount: count } = this.state;
@@ -265,7 +283,7 @@ export class Stream {
 
   #readHead(): void {
     const [head] = this.#blocksFrom(this.state.firstId);
-    this.state.headLastId = head?.isOpen === false ? head.lastId : lowestId;
+    this.state.headLastId = head?.isOpen === false ? head.lastId : lowestStreamId;
     this.state.headCount = head?.isOpen === false ? head.count : 0;
   }
 
@@ -279,7 +297,7 @@ export class Stream {
 }
 
 function fieldsOf(row: Uint8Array, limit: ResultSizeLimiter): readonly Uint8Array[] {
-  const fields = decodeFields(row);
+  const fields = decodeEntryFields(row);
   for (const field of fields) limit.add(field.length);
   return fields;
 }

@@ -29,12 +29,12 @@ export const catalogPrefix: Key = "Sc";
 
 const NAME_KEY_BYTES_MAX = 1024;
 
-export const countersKey: Key = catalogPrefix + encodeKeyU8(0);
+export const catalogIdCountersKey: Key = catalogPrefix + encodeKeyU8(0);
 export const databasePrefix: Key = catalogPrefix + encodeKeyU8(1);
 export const measurementPrefix: Key = catalogPrefix + encodeKeyU8(2);
 export const fieldPrefix: Key = catalogPrefix + encodeKeyU8(3);
 
-export interface CatalogCounters {
+export interface CatalogIdCounters {
   readonly database: number;
   readonly policy: number;
   readonly measurement: number;
@@ -45,7 +45,7 @@ export interface CatalogCounters {
   readonly hasGroups?: boolean;
 }
 
-export interface PolicyRow {
+export interface RetentionPolicyRow {
   readonly id: number;
   readonly name: string;
   /** The duration in nanoseconds, as decimal text. */
@@ -66,7 +66,7 @@ export interface DatabaseRow {
   readonly id: number;
   readonly name: string;
   readonly defaultPolicy: string;
-  readonly policies: readonly PolicyRow[];
+  readonly policies: readonly RetentionPolicyRow[];
 }
 
 export interface MeasurementRow {
@@ -105,16 +105,16 @@ export function measurementFieldsPrefix(measurementId: number): Key {
 }
 
 /** Returns the exclusive upper bound of the keys that start with `prefix`. */
-export function prefixEnd(prefix: Key): Key {
+export function prefixUpperBound(prefix: Key): Key {
   return keyAfterPrefix(prefix) as Key;
 }
 
-export function jsonBytes(content: object): Buffer {
+export function encodeJsonBytes(content: object): Buffer {
   return Buffer.from(JSON.stringify(content));
 }
 
-/** Parses a value that jsonBytes() encoded. */
-export function readJson<T>(value: Uint8Array): T {
+/** Parses a value that encodeJsonBytes() encoded. */
+export function decodeJsonBytes<T>(value: Uint8Array): T {
   const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("utf8");
   return JSON.parse(text) as T;
 }

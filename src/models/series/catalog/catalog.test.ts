@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { Catalog } from "./catalog.ts";
-import { fieldType } from "../columns/field-type.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
 import type { Measurement } from "./measurement.ts";
-import { HOUR_NS_BIG as hour, TIME_MIN } from "./series-time.ts";
+import { HOUR_NS_BIGINT as hour, POINT_TIME_NS_MIN } from "./series-time.ts";
 
 async function openCatalog(): Promise<{
   readonly catalog: Catalog;
@@ -27,7 +27,7 @@ test("Catalog.createDatabase adds the default policy, and is idempotent", async 
       shardDuration: 168n * hour,
       replication: 1,
       windowHours: 168,
-      cutBefore: TIME_MIN,
+      cutBefore: POINT_TIME_NS_MIN,
     },
   ]);
   assert.equal(
@@ -126,8 +126,8 @@ test("Catalog matches its rows, also after operations are undone", async () => {
   const fill = (tx: Transaction): void => {
     const database = catalog.createDatabase(tx, "db");
     const cpu = catalog.ensureMeasurement(tx, database, "cpu");
-    catalog.createField(tx, cpu, { name: "a", type: fieldType.float });
-    catalog.createField(tx, cpu, { name: "b", type: fieldType.string });
+    catalog.createField(tx, cpu, { name: "a", type: fieldTypeCodes.float });
+    catalog.createField(tx, cpu, { name: "b", type: fieldTypeCodes.string });
     catalog.describeField(tx, cpu, {
       field: cpu.field("b") ?? assert.fail(),
       about: { unit: "ms" },
@@ -175,7 +175,7 @@ test("Catalog renames measurements and fields, and restores the names on undo", 
   const { database, m } = run((tx) => {
     const made = catalog.createDatabase(tx, "db");
     const measurement = catalog.ensureMeasurement(tx, made, "m");
-    catalog.createField(tx, measurement, { name: "v", type: fieldType.float });
+    catalog.createField(tx, measurement, { name: "v", type: fieldTypeCodes.float });
     catalog.ensureMeasurement(tx, made, "other");
     return { database: made, m: measurement };
   });

@@ -10,35 +10,35 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { readKeyU16, readKeyU32 } from "../../../base/key.ts";
-import type { CatalogCounters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";
+import type { CatalogIdCounters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";
 import {
-  countersKey,
+  catalogIdCountersKey,
   databaseKey,
   databasePrefix,
   fieldKey,
   fieldPrefix,
   measurementFieldsPrefix,
-  jsonBytes,
+  encodeJsonBytes,
   measurementKey,
   measurementPrefix,
-  prefixEnd,
-  readJson,
+  prefixUpperBound,
+  decodeJsonBytes,
 } from "./catalog-rows.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import type { UnitAndDescription, Field, PendingMeasurementChange } from "./measurement.ts";
 import { Measurement } from "./measurement.ts";
 import type { PolicySpec, RetentionPolicy } from "./retention-policy.ts";
 import {
-  alteredPolicy,
+  applyPolicyAlteration,
   checkDatabaseOrPolicyName,
   checkNameLength,
-  matchesPolicy,
-  newPolicy,
+  policyMatchesSpec,
+  buildRetentionPolicy,
   policyOfRow,
   rowOfPolicy,
 } from "./retention-policy.ts";
-import type { WindowId } from "./rows.ts";
-import { databaseNotFound, policyNotFound, seriesError } from "./series-error.ts";
+import type { TimeWindowId } from "./rows.ts";
+import { databaseNotFoundError, policyNotFoundError, seriesError } from "./series-error.ts";
 import {
   removeGroupFieldIds,
   shardGroupsBetween,
@@ -47,12 +47,12 @@ import {
   removeShardGroup,
   removePolicyShardGroups,
 } from "./shard-groups.ts";
-import { HOUR_S } from "./series-time.ts";
+import { HOUR_SECONDS } from "./series-time.ts";
 
 /** Limits on the size of the catalog, which is held in memory. */
 export const DATABASES_MAX = 10_000;
 export const MEASUREMENTS_MAX = 1_000_000;
-export const FIELDS_MAX = 65_535;
+export const MEASUREMENT_FIELDS_MAX = 65_535;
 
 /** An immutable description of a database. Every change creates a new object. */
 export interface SeriesDatabase {
@@ -105,7 +105,7 @@ export class Catalog implements DerivedState {
   /** Returns the named database, or throws "database not found: x". */
   requireDatabase(name: string): SeriesDatabase {
     const found = this.#databases.get(name);
-    if (found === undefined) throw databaseNotFound(name);
+    if (found === undefined) throw databaseNotFoundError(name);
     return found;
   }
 
@@ -118,7 +118,7 @@ export class Catalog implements DerivedState {
   /** Works like policy(), but throws "retention policy not found: x" if the policy is missing. */
   requirePolicy(database: SeriesDatabase, name = ""): RetentionPolicy {
     const found = this.policy(database, name);
-    if (found === undefined) throw policyNotFound(name === "" ? database.defaultPolicy : name);
+    if (found === undefined) throw policyNotFoundError(name === "" ? database.defaultPolicy : name);
     return found;
   }
 
@@ -149,12 +149,12 @@ export class Catalog implements DerivedState {
     if (this.#databases.size >= DATABASES_MAX) {
       throw seriesError("TOO_LARGE", `databases must be at most ${DATABASES_MAX}`);
     }
-    const policy = newPolicy(spec ?? {});
+    const policy = buildRetentionPolicy(spec ?? {});
     const database = {
-      id: takeId(tx, "database"),
+      id: allocateId(tx, "database"),
       name,
       defaultPolicy: policy.name,
-      policies: [{ ...policy, id: takeId(tx, "policy") }],
+      policies: [{ ...policy, id: allocateId(tx, "policy") }],
     };
     this.#putDatabase(tx, database);
     return database;
@@ -194,7 +194,7 @@ export class Catalog implements DerivedState {
     databaseName: string,
     { isDefault = false, ...spec }: PolicySpec & { readonly isDefault?: boolean },
   ): RetentionPolicy {
-    const draft = newPolicy({ ...spec, name: spec.name ?? "" });
+    const draft = buildRetentionPolicy({ ...spec, name: spec.name ?? "" });
     const database = this.requireDatabase(databaseName);
     const found = database.policies.find(({ name }) => name === draft.name);
     if (found !== undefined) {
@@ -206,7 +206,7 @@ export class Catalog implements DerivedState {
       if (isDefault && database.defaultPolicy !== found.name) throw policyConflict();
       return found;
     }
-    const policy = { ...draft, id: takeId(tx, "policy") };
+    const policy = { ...draft, id: allocateId(tx, "policy") };
     this.#putDatabase(tx, {
       ...database,
       defaultPolicy: isDefault ? policy.name : database.defaultPolicy,
@@ -218,7 +218,7 @@ export class Catalog implements DerivedState {
   /** Implements ALTER RETENTION POLICY. */
   alterPolicy(
     tx: Transaction,
-    place: { readonly database: string; readonly policy: string },
+    identity: { readonly database: string; readonly policy: string },
     {
       isDefault = false,
       now,
@@ -229,10 +229,10 @@ export class Catalog implements DerivedState {
       readonly now: bigint;
     },
   ): void {
-    const database = this.requireDatabase(place.database);
-    const policy = database.policies.find(({ name }) => name === place.policy);
-    if (policy === undefined) throw policyNotFound(place.policy);
-    const altered = alteredPolicy(policy, spec, now);
+    const database = this.requireDatabase(identity.database);
+    const policy = database.policies.find(({ name }) => name === identity.policy);
+    if (policy === undefined) throw policyNotFoundError(identity.policy);
+    const altered = applyPolicyAlteration(policy, spec, now);
     this.#putDatabase(tx, {
       ...database,
       defaultPolicy: isDefault ? altered.name : database.defaultPolicy,
@@ -242,13 +242,13 @@ export class Catalog implements DerivedState {
 
   /** Records that a policy removes points before `cutBefore` (ns). Ignores a dropped policy. */
   recordRetentionCutoff(tx: Transaction, policyId: number, cutBefore: bigint): void {
-    const isBehind = (policy: RetentionPolicy): boolean => {
+    const hasOlderCutoff = (policy: RetentionPolicy): boolean => {
       return policy.id === policyId && (policy.cutBefore ?? cutBefore - 1n) < cutBefore;
     };
-    const database = this.databases.find(({ policies }) => policies.some(isBehind));
+    const database = this.databases.find(({ policies }) => policies.some(hasOlderCutoff));
     if (database === undefined) return;
     const policies = database.policies.map((each) => {
-      return isBehind(each) ? { ...each, cutBefore } : each;
+      return hasOlderCutoff(each) ? { ...each, cutBefore } : each;
     });
     this.#putDatabase(tx, { ...database, policies });
   }
@@ -289,7 +289,7 @@ export class Catalog implements DerivedState {
   #removeRows(tx: Transaction, measurement: Measurement): void {
     tx.delete(measurementKey(measurement.databaseId, measurement.name));
     const fields = measurementFieldsPrefix(measurement.id);
-    tx.deleteRange(fields, prefixEnd(fields));
+    tx.deleteRange(fields, prefixUpperBound(fields));
     this.#forget(measurement);
     tx.onUndone(() => this.#remember(measurement));
     this.#invalidateCachedIds(tx);
@@ -299,8 +299,8 @@ export class Catalog implements DerivedState {
    * Creates shard groups for the existing windows, if this is the first write by a CronosDB version
    * that records shard groups.
    */
-  initializeShardGroups(tx: Transaction, windows: () => readonly WindowId[]): void {
-    const bytes = this.#hasGroups ? undefined : tx.get(countersKey);
+  initializeShardGroups(tx: Transaction, windows: () => readonly TimeWindowId[]): void {
+    const bytes = this.#hasGroups ? undefined : tx.get(catalogIdCountersKey);
     if (bytes === undefined) return;
     const policies = new Map<number, RetentionPolicy>();
     for (const database of this.#databases.values()) {
@@ -311,7 +311,10 @@ export class Catalog implements DerivedState {
       return policy === undefined ? [] : [{ ...window, windowHours: policy.windowHours }];
     });
     createLegacyShardGroups(tx, old);
-    tx.put(countersKey, jsonBytes({ ...readJson<CatalogCounters>(bytes), hasGroups: true }));
+    tx.put(
+      catalogIdCountersKey,
+      encodeJsonBytes({ ...decodeJsonBytes<CatalogIdCounters>(bytes), hasGroups: true }),
+    );
     this.#hasGroups = true;
     tx.onUndone(() => (this.#hasGroups = false));
     this.#invalidateCachedIds(tx);
@@ -321,14 +324,16 @@ export class Catalog implements DerivedState {
   removeEmptyGroups(
     tx: Transaction,
     { id, windowHours }: RetentionPolicy,
-    what: { readonly gone: WindowId; readonly left: readonly WindowId[] },
+    what: { readonly gone: TimeWindowId; readonly left: readonly TimeWindowId[] },
   ): void {
-    const from = what.gone.startHour * HOUR_S;
-    const length = windowHours * HOUR_S;
+    const from = what.gone.startHour * HOUR_SECONDS;
+    const length = windowHours * HOUR_SECONDS;
     const groups = [...shardGroupsBetween(tx, id, { from, to: from + length - 1 })];
     for (const group of groups) {
       const isUsed = what.left.some(({ startHour }) => {
-        return startHour * HOUR_S < group.to && startHour * HOUR_S + length > group.from;
+        return (
+          startHour * HOUR_SECONDS < group.to && startHour * HOUR_SECONDS + length > group.from
+        );
       });
       if (!isUsed) removeShardGroup(tx, group);
     }
@@ -345,8 +350,11 @@ export class Catalog implements DerivedState {
     { name, type }: { readonly name: string; readonly type: FieldType },
   ): Field {
     const id = measurement.fields.length;
-    if (id >= FIELDS_MAX) {
-      throw seriesError("TOO_LARGE", `fields of a measurement must be at most ${FIELDS_MAX}`);
+    if (id >= MEASUREMENT_FIELDS_MAX) {
+      throw seriesError(
+        "TOO_LARGE",
+        `fields of a measurement must be at most ${MEASUREMENT_FIELDS_MAX}`,
+      );
     }
     const field: Field = {
       ...descriptionOf(measurement.field(name)),
@@ -482,21 +490,21 @@ export class Catalog implements DerivedState {
     this.#measurements.clear();
     this.#measurementsById.clear();
     const databases: SeriesDatabase[] = [];
-    for (const [, value] of view.range(databasePrefix, prefixEnd(databasePrefix))) {
-      const row = readJson<DatabaseRow>(value);
+    for (const [, value] of view.range(databasePrefix, prefixUpperBound(databasePrefix))) {
+      const row = decodeJsonBytes<DatabaseRow>(value);
       databases.push({ ...row, policies: row.policies.map(policyOfRow) });
     }
     databases.sort((a, b) => a.id - b.id);
     for (const database of databases) this.#databases.set(database.name, database);
-    for (const [key, value] of view.range(measurementPrefix, prefixEnd(measurementPrefix))) {
-      const { id, name, pending, ...about } = readJson<MeasurementRow>(value);
+    for (const [key, value] of view.range(measurementPrefix, prefixUpperBound(measurementPrefix))) {
+      const { id, name, pending, ...about } = decodeJsonBytes<MeasurementRow>(value);
       const databaseId = readKeyU32(key, measurementPrefix.length);
       const measurement = new Measurement({ id, databaseId, name }, about);
       measurement.pending = pending;
       this.#remember(measurement);
     }
-    for (const [key, value] of view.range(fieldPrefix, prefixEnd(fieldPrefix))) {
-      const row = readJson<FieldRow>(value);
+    for (const [key, value] of view.range(fieldPrefix, prefixUpperBound(fieldPrefix))) {
+      const row = decodeJsonBytes<FieldRow>(value);
       const measurement = this.#measurementsById.get(readKeyU32(key, fieldPrefix.length));
       const id = readKeyU16(key, fieldPrefix.length + 4);
       measurement?.setField({ ...row, id, type: row.type as FieldType });
@@ -504,9 +512,9 @@ export class Catalog implements DerivedState {
   }
 
   #checkSamePolicy(database: SeriesDatabase, spec: PolicySpec): void {
-    const wanted = newPolicy(spec);
+    const wanted = buildRetentionPolicy(spec);
     const found = database.policies.find(({ name }) => name === wanted.name);
-    if (found === undefined || !matchesPolicy(found, spec)) throw policyConflict();
+    if (found === undefined || !policyMatchesSpec(found, spec)) throw policyConflict();
     if (found.name !== database.defaultPolicy) throw policyConflict();
   }
 
@@ -518,15 +526,15 @@ export class Catalog implements DerivedState {
       else this.#databases.set(database.name, before);
     });
     const row: DatabaseRow = { ...database, policies: database.policies.map(rowOfPolicy) };
-    tx.put(databaseKey(database.name), jsonBytes(row));
+    tx.put(databaseKey(database.name), encodeJsonBytes(row));
   }
 
   #createMeasurement(tx: Transaction, database: SeriesDatabase, name: string): Measurement {
     if (this.#measurementsById.size >= MEASUREMENTS_MAX) {
       throw seriesError("TOO_LARGE", `measurements must be at most ${MEASUREMENTS_MAX}`);
     }
-    const place = { id: takeId(tx, "measurement"), databaseId: database.id, name };
-    const measurement = new Measurement(place, {});
+    const identity = { id: allocateId(tx, "measurement"), databaseId: database.id, name };
+    const measurement = new Measurement(identity, {});
     this.#remember(measurement);
     tx.onUndone(() => {
       this.#forget(measurement);
@@ -566,13 +574,13 @@ function policyConflict(): Error {
   return seriesError("ALREADY_EXISTS", "retention policy conflicts with an existing policy");
 }
 
-function takeId(tx: Transaction, what: "database" | "policy" | "measurement"): number {
-  const bytes = tx.get(countersKey);
+function allocateId(tx: Transaction, what: "database" | "policy" | "measurement"): number {
+  const bytes = tx.get(catalogIdCountersKey);
   const counters =
     bytes === undefined
       ? { database: 1, policy: 1, measurement: 1 }
-      : readJson<CatalogCounters>(bytes);
-  tx.put(countersKey, jsonBytes({ ...counters, [what]: counters[what] + 1 }));
+      : decodeJsonBytes<CatalogIdCounters>(bytes);
+  tx.put(catalogIdCountersKey, encodeJsonBytes({ ...counters, [what]: counters[what] + 1 }));
   return counters[what];
 }
 
@@ -587,10 +595,10 @@ function descriptionOf(field: UnitAndDescription | undefined): UnitAndDescriptio
 function putMeasurement(tx: Transaction, measurement: Measurement): void {
   const { id, databaseId, name, about, pending } = measurement;
   const row: MeasurementRow = { id, name, ...about, pending };
-  tx.put(measurementKey(databaseId, name), jsonBytes(row));
+  tx.put(measurementKey(databaseId, name), encodeJsonBytes(row));
 }
 
 function putField(tx: Transaction, measurement: Measurement, field: Field): void {
   const { id, ...row } = field;
-  tx.put(fieldKey(measurement.id, id), jsonBytes(row));
+  tx.put(fieldKey(measurement.id, id), encodeJsonBytes(row));
 }

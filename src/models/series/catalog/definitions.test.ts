@@ -2,39 +2,39 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
-import { definitionKind, DefinitionStore } from "./definitions.ts";
+import { catalogObjectKindCodes, CatalogObjectStore } from "./definitions.ts";
 
 interface Content {
   readonly text: string;
 }
 
-const names = (definitions: DefinitionStore<Content>, database?: number): string[] =>
+const names = (definitions: CatalogObjectStore<Content>, database?: number): string[] =>
   definitions.list(database).map(({ name, content }) => `${name}=${content.text}`);
 
-test("DefinitionStore lists in creation order, also after reopening", async () => {
+test("CatalogObjectStore lists in creation order, also after reopening", async () => {
   const { shard } = await openTestShard();
-  const kind = definitionKind.subscription;
-  const definitions = new DefinitionStore<Content>(kind, shard.tip);
+  const kind = catalogObjectKindCodes.subscription;
+  const definitions = new CatalogObjectStore<Content>(kind, shard.tip);
   const put = (databaseId: number, name: string, text: string): Promise<void> =>
     shard.execute((tx) => definitions.put(tx, { databaseId, name, content: { text } }));
   await put(1, "z", "first");
   await put(2, "b", "second");
   await put(1, "a", "third");
   await put(1, "z", "changed");
-  for (const each of [definitions, new DefinitionStore<Content>(kind, shard.tip)]) {
+  for (const each of [definitions, new CatalogObjectStore<Content>(kind, shard.tip)]) {
     assert.deepEqual(names(each), ["z=changed", "b=second", "a=third"]);
     assert.deepEqual(names(each, 1), ["z=changed", "a=third"]);
     assert.deepEqual(each.get(2, "b"), { text: "second" });
     assert.equal(each.get(3, "b"), undefined);
   }
-  assert.deepEqual(names(new DefinitionStore(definitionKind.binding, shard.tip)), []);
+  assert.deepEqual(names(new CatalogObjectStore(catalogObjectKindCodes.binding, shard.tip)), []);
   await shard.execute((tx) => definitions.removeAll(tx, 1));
   assert.deepEqual(names(definitions), ["b=second"]);
 });
 
-test("DefinitionStore undoes the changes of an operation that throws", async () => {
+test("CatalogObjectStore undoes the changes of an operation that throws", async () => {
   const { shard } = await openTestShard();
-  const definitions = new DefinitionStore<Content>(definitionKind.binding, shard.tip);
+  const definitions = new CatalogObjectStore<Content>(catalogObjectKindCodes.binding, shard.tip);
   const content = { text: "kept" };
   await shard.execute((tx) => definitions.put(tx, { databaseId: 1, name: "a", content }));
   const failing = shard.execute((tx) => {
@@ -47,9 +47,9 @@ test("DefinitionStore undoes the changes of an operation that throws", async () 
   assert.deepEqual(names(definitions), ["a=kept"]);
 });
 
-test("DefinitionStore refuses names that are empty or too long", async () => {
+test("CatalogObjectStore refuses names that are empty or too long", async () => {
   const { shard } = await openTestShard();
-  const definitions = new DefinitionStore<Content>(definitionKind.binding, shard.tip);
+  const definitions = new CatalogObjectStore<Content>(catalogObjectKindCodes.binding, shard.tip);
   for (const name of ["", "x".repeat(256)]) {
     const content = { text: "" };
     const put = shard.execute((tx) => definitions.put(tx, { databaseId: 1, name, content }));

@@ -14,15 +14,15 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
   catalogPrefix,
-  jsonBytes,
+  encodeJsonBytes,
   encodeNameKeyPart,
-  prefixEnd,
-  readJson,
+  prefixUpperBound,
+  decodeJsonBytes,
 } from "./catalog-rows.ts";
 import { seriesError } from "./series-error.ts";
 
 /** The number of each kind of definition. These numbers are stored and must never change. */
-export const definitionKind = {
+export const catalogObjectKindCodes = {
   continuousQuery: 16,
   subscription: 17,
   binding: 18,
@@ -30,12 +30,12 @@ export const definitionKind = {
 } as const;
 
 /** The maximum number of definitions of one kind across all databases. */
-export const DEFINITIONS_MAX = 10_000;
+export const CATALOG_OBJECTS_PER_KIND_MAX = 10_000;
 
 const NAME_BYTES_MAX = 255;
 
 /** A definition together with its database and name. */
-export interface NamedDefinition<T> {
+export interface NamedCatalogObject<T> {
   readonly databaseId: number;
   readonly name: string;
   readonly content: T;
@@ -48,7 +48,7 @@ interface Row<T> {
 }
 
 /** The definitions of one kind. `T` must be serializable as JSON. */
-export class DefinitionStore<T extends object> implements DerivedState {
+export class CatalogObjectStore<T extends object> implements DerivedState {
   readonly #prefix: Key;
   /** The definitions, keyed by row key. */
   readonly #rows = new Map<Key, Row<T> & { readonly databaseId: number }>();
@@ -56,7 +56,10 @@ export class DefinitionStore<T extends object> implements DerivedState {
   #version = 0;
 
   /** The caller attaches the new object to the shard so that it is rebuilt after a rollback. */
-  constructor(kind: (typeof definitionKind)[keyof typeof definitionKind], view: ReadView) {
+  constructor(
+    kind: (typeof catalogObjectKindCodes)[keyof typeof catalogObjectKindCodes],
+    view: ReadView,
+  ) {
     this.#prefix = catalogPrefix + encodeKeyU8(kind);
     this.rebuild(view);
   }
@@ -69,16 +72,16 @@ export class DefinitionStore<T extends object> implements DerivedState {
   rebuild(view: ReadView): void {
     this.#version++;
     this.#rows.clear();
-    for (const [key, value] of view.range(this.#prefix, prefixEnd(this.#prefix))) {
+    for (const [key, value] of view.range(this.#prefix, prefixUpperBound(this.#prefix))) {
       const databaseId = readKeyU32(key, this.#prefix.length);
-      const row = readJson<Row<T>>(value);
+      const row = decodeJsonBytes<Row<T>>(value);
       this.#rows.set(key, { ...row, databaseId });
       this.#lastOrder = Math.max(this.#lastOrder, row.order);
     }
   }
 
   /** Returns the definitions of one database, or of all databases, in creation order. */
-  list(databaseId?: number): readonly NamedDefinition<T>[] {
+  list(databaseId?: number): readonly NamedCatalogObject<T>[] {
     return [...this.#rows.values()]
       .filter((row) => databaseId === undefined || row.databaseId === databaseId)
       .toSorted((a, b) => a.order - b.order);
@@ -89,13 +92,13 @@ export class DefinitionStore<T extends object> implements DerivedState {
   }
 
   /** Adds or replaces a definition. */
-  put(tx: Transaction, { databaseId, name, content }: NamedDefinition<T>): void {
+  put(tx: Transaction, { databaseId, name, content }: NamedCatalogObject<T>): void {
     const key = this.#key(databaseId, name);
     const before = this.#rows.get(key);
     if (before === undefined) this.#checkLimits(name);
     const order = before?.order ?? ++this.#lastOrder;
     const row: Row<T> = { order, name, content };
-    tx.put(key, jsonBytes(row));
+    tx.put(key, encodeJsonBytes(row));
     this.#rows.set(key, { ...row, databaseId });
     this.#version++;
     tx.onUndone(() => this.#restore(key, before));
@@ -129,8 +132,8 @@ export class DefinitionStore<T extends object> implements DerivedState {
     if (Buffer.byteLength(name) > NAME_BYTES_MAX) {
       throw seriesError("INVALID_ARGUMENT", "name too long");
     }
-    if (this.#rows.size >= DEFINITIONS_MAX) {
-      throw seriesError("TOO_LARGE", `definitions must be at most ${DEFINITIONS_MAX}`);
+    if (this.#rows.size >= CATALOG_OBJECTS_PER_KIND_MAX) {
+      throw seriesError("TOO_LARGE", `definitions must be at most ${CATALOG_OBJECTS_PER_KIND_MAX}`);
     }
   }
 

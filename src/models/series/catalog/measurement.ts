@@ -60,10 +60,13 @@ export class Measurement {
   /** The type variants, newest first, of each field that has more than one. */
   readonly #variants = new Map<string, readonly Field[]>();
 
-  constructor(place: { id: number; databaseId: number; name: string }, about: UnitAndDescription) {
-    this.id = place.id;
-    this.databaseId = place.databaseId;
-    this.name = place.name;
+  constructor(
+    identity: { id: number; databaseId: number; name: string },
+    about: UnitAndDescription,
+  ) {
+    this.id = identity.id;
+    this.databaseId = identity.databaseId;
+    this.name = identity.name;
     this.about = about;
   }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { precisionOf, pointTimeFromMs, parsePointTime } from "./precision.ts";
+import { parsePrecisionName, pointTimeFromMs, parsePointTime } from "./precision.ts";
 
 test("parsePointTime reads every precision, before 1970 too", () => {
   const cases = [
@@ -16,7 +16,7 @@ test("parsePointTime reads every precision, before 1970 too", () => {
     ["-9223372036854775806", "n", -9_223_372_037, 145_224_194],
   ] as const;
   for (const [text, unit, seconds, nanos] of cases) {
-    assert.deepEqual(parsePointTime(text, precisionOf(unit)), { seconds, nanos }, text);
+    assert.deepEqual(parsePointTime(text, parsePrecisionName(unit)), { seconds, nanos }, text);
   }
 });
 
@@ -32,12 +32,15 @@ test("parsePointTime rejects invalid timestamps with the messages of InfluxDB 1.
     ["9223372036854775807", "h", outside],
   ] as const;
   for (const [text, unit, message] of cases) {
-    assert.throws(() => parsePointTime(text, precisionOf(unit)), { message });
+    assert.throws(() => parsePointTime(text, parsePrecisionName(unit)), { message });
   }
 });
 
 test("pointTimeFromMs rounds down to whole units", () => {
-  assert.deepEqual(pointTimeFromMs(90_123, precisionOf("n")), { seconds: 90, nanos: 123_000_000 });
-  assert.deepEqual(pointTimeFromMs(90_123, precisionOf("s")), { seconds: 90, nanos: 0 });
-  assert.deepEqual(pointTimeFromMs(90_123, precisionOf("m")), { seconds: 60, nanos: 0 });
+  assert.deepEqual(pointTimeFromMs(90_123, parsePrecisionName("n")), {
+    seconds: 90,
+    nanos: 123_000_000,
+  });
+  assert.deepEqual(pointTimeFromMs(90_123, parsePrecisionName("s")), { seconds: 90, nanos: 0 });
+  assert.deepEqual(pointTimeFromMs(90_123, parsePrecisionName("m")), { seconds: 60, nanos: 0 });
 });

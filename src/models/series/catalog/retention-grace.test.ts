@@ -5,7 +5,7 @@ import {
   gracePeriodAfterChange,
   RETENTION_GRACE_NS as day,
 } from "./retention-grace.ts";
-import { HOUR_NS_BIG as hour } from "./series-time.ts";
+import { HOUR_NS_BIGINT as hour } from "./series-time.ts";
 
 test("gracePeriodAfterChange() starts a grace period on shortening, and ends it on restoring", () => {
   const forEver = { duration: 0n };

@@ -2,9 +2,9 @@
  * A retention policy that is shortened keeps its points for a grace period of one day, in case the
  * change was a mistake. Restoring the duration within that time loses no data.
  */
-import { HOUR_NS_BIG } from "./series-time.ts";
+import { HOUR_NS_BIGINT } from "./series-time.ts";
 
-export const RETENTION_GRACE_NS = 24n * HOUR_NS_BIG;
+export const RETENTION_GRACE_NS = 24n * HOUR_NS_BIGINT;
 
 export interface RetentionGrace {
   /** The previous retention duration in nanoseconds, or 0 for unlimited. */

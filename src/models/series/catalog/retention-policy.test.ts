@@ -1,35 +1,38 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  alteredPolicy,
-  matchesPolicy,
-  newPolicy,
+  applyPolicyAlteration,
+  policyMatchesSpec,
+  buildRetentionPolicy,
   policyOfRow,
   rowOfPolicy,
-  dataCompleteFrom,
+  earliestFullyRetainedTime,
 } from "./retention-policy.ts";
-import { HOUR_NS_BIG as hour, TIME_MIN } from "./series-time.ts";
+import { HOUR_NS_BIGINT as hour, POINT_TIME_NS_MIN } from "./series-time.ts";
 
-const policy = { id: 3, ...newPolicy({ name: "p", duration: 48n * hour }) };
+const policy = { id: 3, ...buildRetentionPolicy({ name: "p", duration: 48n * hour }) };
 
-test("matchesPolicy compares the given options and the resulting shard duration", () => {
-  assert.ok(matchesPolicy(policy, {}));
-  assert.ok(matchesPolicy(policy, { name: "p", duration: 48n * hour, replication: 1 }));
+test("policyMatchesSpec compares the given options and the resulting shard duration", () => {
+  assert.ok(policyMatchesSpec(policy, {}));
+  assert.ok(policyMatchesSpec(policy, { name: "p", duration: 48n * hour, replication: 1 }));
   for (const spec of [{ name: "q" }, { duration: hour }, { replication: 2 }]) {
-    assert.equal(matchesPolicy(policy, spec), false);
+    assert.equal(policyMatchesSpec(policy, spec), false);
   }
-  assert.equal(matchesPolicy(policy, { shardDuration: 2n * hour }), false);
+  assert.equal(policyMatchesSpec(policy, { shardDuration: 2n * hour }), false);
 });
 
-test("alteredPolicy checks the new duration against the previous shard duration", () => {
-  assert.throws(() => alteredPolicy(policy, { duration: 2n * hour }, 0n), /greater than the shard/);
-  const shorter = alteredPolicy(policy, { duration: 2n * hour, shardDuration: hour }, 0n);
+test("applyPolicyAlteration checks the new duration against the previous shard duration", () => {
+  assert.throws(
+    () => applyPolicyAlteration(policy, { duration: 2n * hour }, 0n),
+    /greater than the shard/,
+  );
+  const shorter = applyPolicyAlteration(policy, { duration: 2n * hour, shardDuration: hour }, 0n);
   assert.equal(shorter.duration, 2n * hour);
-  assert.equal(alteredPolicy(policy, { replication: 2 }, 0n).replication, 2);
+  assert.equal(applyPolicyAlteration(policy, { replication: 2 }, 0n).replication, 2);
 });
 
 test("policyOfRow reverses rowOfPolicy", () => {
-  for (const each of [policy, alteredPolicy(policy, { duration: 24n * hour }, 5n)]) {
+  for (const each of [policy, applyPolicyAlteration(policy, { duration: 24n * hour }, 5n)]) {
     assert.deepEqual(policyOfRow(rowOfPolicy(each)), each);
   }
 });
@@ -38,12 +41,12 @@ test("a policy of an older release is assumed to have removed all expired window
   const { cutBefore: _, ...row } = rowOfPolicy(policy);
   const now = 100n * 24n * hour;
   const cutAfterAlter = (before: typeof row): bigint => {
-    const longer = alteredPolicy(policyOfRow(before), { duration: 0n }, now);
-    return dataCompleteFrom(policyOfRow(rowOfPolicy(longer)), now);
+    const longer = applyPolicyAlteration(policyOfRow(before), { duration: 0n }, now);
+    return earliestFullyRetainedTime(policyOfRow(rowOfPolicy(longer)), now);
   };
   assert.equal(cutAfterAlter(row), now - 48n * hour);
   const grace = { duration: String(96n * hour), until: String(now + 1n) };
   assert.equal(cutAfterAlter({ ...row, grace }), now - 96n * hour);
   // A policy of the current release records that it has removed nothing.
-  assert.equal(cutAfterAlter(rowOfPolicy(policy)), TIME_MIN);
+  assert.equal(cutAfterAlter(rowOfPolicy(policy)), POINT_TIME_NS_MIN);
 });

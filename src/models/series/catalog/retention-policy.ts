@@ -6,17 +6,22 @@
  * policy is created and never changes. A later ALTER changes the reported settings and the
  * retention, but not the partitioning of existing rows.
  */
-import type { PolicyRow } from "./catalog-rows.ts";
+import type { RetentionPolicyRow } from "./catalog-rows.ts";
 import { gracePeriodAfterChange } from "./retention-grace.ts";
 import type { RetentionWithGrace } from "./retention-grace.ts";
 import { seriesError } from "./series-error.ts";
-import { HOUR_NS_BIG, TIME_MIN, WINDOW_HOURS_MAX, windowStartOf } from "./series-time.ts";
+import {
+  HOUR_NS_BIGINT,
+  POINT_TIME_NS_MIN,
+  WINDOW_HOURS_MAX,
+  windowStartHourFromNs,
+} from "./series-time.ts";
 
 /** Name of the policy that a database gets automatically. */
 export const autogenPolicyName = "autogen";
 
 const NAME_BYTES_MAX = 255;
-const HOUR = HOUR_NS_BIG;
+const HOUR = HOUR_NS_BIGINT;
 const DAY = 24n * HOUR;
 
 export interface RetentionPolicy extends RetentionWithGrace {
@@ -29,9 +34,9 @@ export interface RetentionPolicy extends RetentionWithGrace {
   /** The length of a storage window in hours. */
   readonly windowHours: number;
   /**
-   * The end of the newest window that the policy has removed, in nanoseconds, or TIME_MIN if it has
-   * removed none. Policies from older CronosDB versions lack this until they are altered or
-   * enforced.
+   * The end of the newest window that the policy has removed, in nanoseconds, or POINT_TIME_NS_MIN
+   * if it has removed none. Policies from older CronosDB versions lack this until they are altered
+   * or enforced.
    */
   readonly cutBefore?: bigint;
 }
@@ -45,7 +50,7 @@ export interface PolicySpec {
 }
 
 /** Validates `spec` and returns a policy without an id. Errors match InfluxDB 1.x. */
-export function newPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
+export function buildRetentionPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
   const name = spec.name ?? autogenPolicyName;
   checkDatabaseOrPolicyName(name);
   checkDuration(spec.duration);
@@ -57,11 +62,11 @@ export function newPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
   const shardDuration = normalizeShardDuration(spec.shardDuration, duration);
   if (duration > 0n && duration < shardDuration) throw incompatibleDurations();
   const windowHours = Math.min(WINDOW_HOURS_MAX, Number(shardDuration / HOUR));
-  return { name, duration, shardDuration, replication, windowHours, cutBefore: TIME_MIN };
+  return { name, duration, shardDuration, replication, windowHours, cutBefore: POINT_TIME_NS_MIN };
 }
 
 /** Returns the result of ALTER RETENTION POLICY at `now` (ns). Errors match InfluxDB 1.x. */
-export function alteredPolicy(
+export function applyPolicyAlteration(
   policy: RetentionPolicy,
   spec: PolicySpec,
   now: bigint,
@@ -85,8 +90,8 @@ export function alteredPolicy(
  * Returns the time from which the policy's data is complete: no later point was removed or has
  * expired at `now`.
  */
-export function dataCompleteFrom(policy: RetentionPolicy, now: bigint): bigint {
-  const { duration, windowHours, cutBefore = TIME_MIN } = policy;
+export function earliestFullyRetainedTime(policy: RetentionPolicy, now: bigint): bigint {
+  const { duration, windowHours, cutBefore = POINT_TIME_NS_MIN } = policy;
   const due = expiredBefore({ duration, windowHours }, now);
   return due > cutBefore ? due : cutBefore;
 }
@@ -104,12 +109,12 @@ function expiredBefore(
   { duration, windowHours }: Pick<RetentionPolicy, "duration" | "windowHours">,
   now: bigint,
 ): bigint {
-  if (duration === 0n) return TIME_MIN;
-  return BigInt(windowStartOf(now - duration, windowHours)) * HOUR;
+  if (duration === 0n) return POINT_TIME_NS_MIN;
+  return BigInt(windowStartHourFromNs(now - duration, windowHours)) * HOUR;
 }
 
 /** Whether an existing policy matches `spec`, for CREATE DATABASE … WITH. */
-export function matchesPolicy(policy: RetentionPolicy, spec: PolicySpec): boolean {
+export function policyMatchesSpec(policy: RetentionPolicy, spec: PolicySpec): boolean {
   if (spec.name !== undefined && spec.name !== policy.name) return false;
   if (spec.duration !== undefined && spec.duration !== policy.duration) return false;
   if (spec.replication !== undefined && spec.replication !== policy.replication) return false;
@@ -117,9 +122,9 @@ export function matchesPolicy(policy: RetentionPolicy, spec: PolicySpec): boolea
 }
 
 /** Returns the requested shard duration (at least one hour), or the default for `duration`. */
-export function normalizeShardDuration(asked: bigint | undefined, duration: bigint): bigint {
-  if (asked === undefined || asked === 0n) return defaultShardDuration(duration);
-  return asked < HOUR ? HOUR : asked;
+export function normalizeShardDuration(requested: bigint | undefined, duration: bigint): bigint {
+  if (requested === undefined || requested === 0n) return defaultShardDuration(duration);
+  return requested < HOUR ? HOUR : requested;
 }
 
 function defaultShardDuration(duration: bigint): bigint {
@@ -152,7 +157,7 @@ function incompatibleDurations(): Error {
   );
 }
 
-export function policyOfRow({ grace, cutBefore, ...row }: PolicyRow): RetentionPolicy {
+export function policyOfRow({ grace, cutBefore, ...row }: RetentionPolicyRow): RetentionPolicy {
   return {
     ...row,
     duration: BigInt(row.duration),
@@ -164,7 +169,7 @@ export function policyOfRow({ grace, cutBefore, ...row }: PolicyRow): RetentionP
   };
 }
 
-export function rowOfPolicy({ grace, cutBefore, ...policy }: RetentionPolicy): PolicyRow {
+export function rowOfPolicy({ grace, cutBefore, ...policy }: RetentionPolicy): RetentionPolicyRow {
   return {
     ...policy,
     duration: String(policy.duration),

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   blockKeyInWindow,
-  blockRangesBetween,
-  blockWindowPrefix,
+  blockKeyRangesForTimeRange,
+  windowBlocksPrefix,
   readBlockKey,
   blockDurationClassOf,
 } from "./rows.ts";
@@ -23,14 +23,14 @@ test("readBlockKey() reverses blockKeyInWindow(), also before 1970", () => {
   });
   fc.assert(
     fc.property(places, (place) => {
-      assert.deepEqual(readBlockKey(blockKeyInWindow(blockWindowPrefix(place), place)), {
+      assert.deepEqual(readBlockKey(blockKeyInWindow(windowBlocksPrefix(place), place)), {
         ...place,
       });
     }),
   );
 });
 
-test("blockRangesBetween() covers every block that has points in the range", () => {
+test("blockKeyRangesForTimeRange() covers every block that has points in the range", () => {
   const spread = fc.tuple(offsets, offsets).map(([a, b]) => [Math.min(a, b), Math.max(a, b)]);
   fc.assert(
     fc.property(spread, spread, (block, range) => {
@@ -38,13 +38,13 @@ test("blockRangesBetween() covers every block that has points in the range", () 
       const [from, to] = range as [number, number];
       const at = { policyId: 1, startHour: -24, seriesId: 5 };
       const span = blockDurationClassOf(last - first);
-      const key = blockKeyInWindow(blockWindowPrefix(at), {
+      const key = blockKeyInWindow(windowBlocksPrefix(at), {
         seriesId: 5,
         span,
         first,
         sequence: 9,
       });
-      const ranges = blockRangesBetween(at, { from, to, spans: 1 << span });
+      const ranges = blockKeyRangesForTimeRange(at, { from, to, spans: 1 << span });
       const isFound = ranges.some(({ start, end }) => {
         return key >= start && (end === undefined || key < end);
       });

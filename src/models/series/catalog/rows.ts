@@ -33,13 +33,13 @@ import {
 } from "../../../base/key.ts";
 import { WINDOW_OFFSET_END_NS } from "./series-time.ts";
 
-export const chunkPrefix: Key = "Sw";
-export const blockPrefix: Key = "Sb";
+export const pointChunkRowPrefix: Key = "Sw";
+export const pointBlockPrefix: Key = "Sb";
 export const windowStatsPrefix: Key = "St";
-export const sealProgressPrefix: Key = "Sp";
+export const headSealProgressPrefix: Key = "Sp";
 export const dropMarkerPrefix: Key = "Sd";
-export const sealWatermarkKey: Key = "Sn";
-export const removalNoteKey: Key = "Sr";
+export const sealedHeadWatermarkKey: Key = "Sn";
+export const pointRemovalLogKey: Key = "Sr";
 export const outboxPrefix: Key = "So";
 export const lastAppliedOutboxEntryKey: Key = "Sm";
 export const forwardedChunkMarkerKey: Key = "Sq";
@@ -62,7 +62,7 @@ const BLOCK_KEY_BYTES = 26;
 const spanLengths = [0, 1, 2, 3, 4].map((span) => 16 ** span * 60e9);
 
 /** A bit mask that selects blocks of every duration class (see `spanLengths`). */
-export const allBlockDurationClasses = 2 ** spanLengths.length - 1;
+export const allBlockDurationsMask = 2 ** spanLengths.length - 1;
 
 /** A range of keys from `start` (inclusive) to `end` (exclusive). */
 export interface KeyRange {
@@ -71,13 +71,13 @@ export interface KeyRange {
 }
 
 /** Identifies a time window of a retention policy. */
-export interface WindowId {
+export interface TimeWindowId {
   readonly policyId: number;
   readonly startHour: number;
 }
 
 /** The decoded parts of a block key. */
-export interface BlockKeyFields extends WindowId {
+export interface BlockKeyFields extends TimeWindowId {
   readonly seriesId: number;
   readonly span: number;
   readonly first: number;
@@ -92,39 +92,39 @@ export function prefixKeyRange(prefix: Key): KeyRange {
  * Identifies a chunk (the row that stores one write) by the number of its in-memory head, its log
  * record and its position among that record's chunks.
  */
-export interface ChunkPosition {
+export interface PointChunkId {
   readonly head: number;
   readonly record: number;
   readonly place: number;
 }
 
-export function chunkKey({ head, record, place }: ChunkPosition): Key {
-  return chunkPrefix + encodeKeyU32(head) + encodeKeyU48(record) + encodeKeyU32(place);
+export function pointChunkRowKey({ head, record, place }: PointChunkId): Key {
+  return pointChunkRowPrefix + encodeKeyU32(head) + encodeKeyU48(record) + encodeKeyU32(place);
 }
 
 /** Returns the key range of the stored writes (chunks) that belong to one in-memory head. */
-export function headChunksRange(head: number): KeyRange {
-  return prefixKeyRange(chunkPrefix + encodeKeyU32(head));
+export function headBufferChunksKeyRange(head: number): KeyRange {
+  return prefixKeyRange(pointChunkRowPrefix + encodeKeyU32(head));
 }
 
-export function readChunkKey(key: Key): ChunkPosition {
+export function decodePointChunkRowKey(key: Key): PointChunkId {
   return { head: readKeyU32(key, 2), record: readKeyU48(key, 6), place: readKeyU32(key, 12) };
 }
 
-export function windowStatsKey(at: WindowId): Key {
+export function windowStatsKey(at: TimeWindowId): Key {
   return windowStatsPrefix + windowPart(at);
 }
 
-export function policyWindowsRange(policyId: number): KeyRange {
+export function policyWindowsKeyRange(policyId: number): KeyRange {
   return prefixKeyRange(windowStatsPrefix + encodeKeyU32(policyId));
 }
 
-export function readWindowStatsKey(key: Key): WindowId {
+export function readWindowStatsKey(key: Key): TimeWindowId {
   return { policyId: readKeyU32(key, 2), startHour: readKeyU32(key, WINDOW_AT) - HOUR_BIAS };
 }
 
-export function sealProgressKey(head: number): Key {
-  return sealProgressPrefix + encodeKeyU32(head);
+export function headSealProgressKey(head: number): Key {
+  return headSealProgressPrefix + encodeKeyU32(head);
 }
 
 export function dropMarkerKey(number: number): Key {
@@ -138,11 +138,11 @@ export function blockDurationClassOf(distance: number): number {
 }
 
 /** Returns the key prefix of all blocks of a window. */
-export function blockWindowPrefix(at: WindowId): Key {
-  return blockPrefix + windowPart(at);
+export function windowBlocksPrefix(at: TimeWindowId): Key {
+  return pointBlockPrefix + windowPart(at);
 }
 
-/** Returns a block's key, given the prefix from blockWindowPrefix(). */
+/** Returns a block's key, given the prefix from windowBlocksPrefix(). */
 export function blockKeyInWindow(
   windowPrefixKey: Key,
   block: {
@@ -156,7 +156,7 @@ export function blockKeyInWindow(
   const high = Math.floor(first / U32);
   // Build the bytes in one call on this hot path, because V8 would have to flatten a concatenated
   // string later.
-  const place = String.fromCharCode(
+  const position = String.fromCharCode(
     seriesId >>> 24,
     (seriesId >>> 16) & 0xff,
     (seriesId >>> 8) & 0xff,
@@ -174,7 +174,7 @@ export function blockKeyInWindow(
     (sequence >>> 8) & 0xff,
     sequence & 0xff,
   );
-  return joinKey(windowPrefixKey, place);
+  return joinKey(windowPrefixKey, position);
 }
 
 export function readBlockKey(key: Key): BlockKeyFields {
@@ -190,18 +190,18 @@ export function readBlockKey(key: Key): BlockKeyFields {
 }
 
 /** Returns the key range of a window's blocks and newest-point rows. */
-export function windowRowsRange(at: WindowId): KeyRange {
-  return prefixKeyRange(blockWindowPrefix(at));
+export function windowRowsKeyRange(at: TimeWindowId): KeyRange {
+  return prefixKeyRange(windowBlocksPrefix(at));
 }
 
 /** Returns the key range of a policy's blocks and newest-point rows. */
-export function policyBlocksRange(policyId: number): KeyRange {
-  return prefixKeyRange(blockPrefix + encodeKeyU32(policyId));
+export function policyBlocksKeyRange(policyId: number): KeyRange {
+  return prefixKeyRange(pointBlockPrefix + encodeKeyU32(policyId));
 }
 
 /** Returns the key range of a window's blocks, starting at the series `fromSeries`. */
-export function windowBlocksRange(at: WindowId, fromSeries: number): KeyRange {
-  const prefix = blockWindowPrefix(at);
+export function windowBlocksKeyRange(at: TimeWindowId, fromSeries: number): KeyRange {
+  const prefix = windowBlocksPrefix(at);
   // Series id 0 is reserved for the newest-point rows.
   return { start: prefix + encodeKeyU32(Math.max(1, fromSeries)), end: keyAfterPrefix(prefix) };
 }
@@ -210,11 +210,11 @@ export function windowBlocksRange(at: WindowId, fromSeries: number): KeyRange {
  * Returns the key ranges that may contain blocks of a series with points between `from` and `to`.
  * There is one range for each class of block duration in the bit mask `spans`.
  */
-export function blockRangesBetween(
-  at: WindowId & { readonly seriesId: number },
+export function blockKeyRangesForTimeRange(
+  at: TimeWindowId & { readonly seriesId: number },
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): readonly KeyRange[] {
-  const prefix = blockPrefix + windowPart(at) + encodeKeyU32(at.seriesId);
+  const prefix = pointBlockPrefix + windowPart(at) + encodeKeyU32(at.seriesId);
   const { from, to, spans } = range;
   if (from <= 0 && to >= WINDOW_OFFSET_END_NS) return [prefixKeyRange(prefix)];
   const ranges: KeyRange[] = [];
@@ -230,7 +230,7 @@ export function blockRangesBetween(
   return ranges;
 }
 
-function windowPart(at: WindowId): Key {
+function windowPart(at: TimeWindowId): Key {
   return encodeKeyU32(at.policyId) + encodeKeyU32(at.startHour + HOUR_BIAS);
 }
 

@@ -15,10 +15,10 @@ export function isSeriesError(thrown: unknown): thrown is CronosError {
   return thrown instanceof CronosError;
 }
 
-export function databaseNotFound(name: string): CronosError {
+export function databaseNotFoundError(name: string): CronosError {
   return seriesError("NOT_FOUND", `database not found: ${name}`);
 }
 
-export function policyNotFound(name: string): CronosError {
+export function policyNotFoundError(name: string): CronosError {
   return seriesError("NOT_FOUND", `retention policy not found: ${name}`);
 }

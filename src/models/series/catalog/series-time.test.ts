@@ -3,25 +3,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
-  windowOffsetOfSeconds,
-  windowOffsetOf,
-  TIME_MAX,
-  TIME_MIN,
-  timeAtOffset,
-  windowStartOf,
+  windowOffsetFromSeconds,
+  windowOffsetFromNs,
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+  windowOffsetToEpochNs,
+  windowStartHourFromNs,
 } from "./series-time.ts";
 
-test("timeAtOffset restores a time from its window and offset", () => {
-  const times = fc.bigInt({ min: TIME_MIN, max: TIME_MAX });
+test("windowOffsetToEpochNs restores a time from its window and offset", () => {
+  const times = fc.bigInt({ min: POINT_TIME_NS_MIN, max: POINT_TIME_NS_MAX });
   fc.assert(
     fc.property(times, fc.constantFrom(1, 24, 168), (time, hours) => {
-      const start = windowStartOf(time, hours);
-      const offset = windowOffsetOf(start, time);
+      const start = windowStartHourFromNs(time, hours);
+      const offset = windowOffsetFromNs(start, time);
       assert.ok(offset >= 0 && offset < hours * 3.6e12);
-      assert.equal(timeAtOffset(start, offset), time);
+      assert.equal(windowOffsetToEpochNs(start, offset), time);
       const nanos = ((time % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
       const seconds = Number((time - nanos) / 1_000_000_000n);
-      assert.equal(windowOffsetOfSeconds(start, seconds, Number(nanos)), offset);
+      assert.equal(windowOffsetFromSeconds(start, seconds, Number(nanos)), offset);
     }),
   );
 });

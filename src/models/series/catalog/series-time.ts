@@ -11,43 +11,43 @@ import { floorDivide } from "../../../base/bigints.ts";
 
 /** The number of nanoseconds in an hour. */
 export const HOUR_NS = 3_600_000_000_000;
-export const HOUR_NS_BIG = 3_600_000_000_000n;
+export const HOUR_NS_BIGINT = 3_600_000_000_000n;
 /** The number of seconds in an hour. */
-export const HOUR_S = 3600;
+export const HOUR_SECONDS = 3600;
 export const MILLISECOND_NS = 1_000_000n;
 export const SECOND_NS = 1_000_000_000n;
-export const DAY_NS = 24n * HOUR_NS_BIG;
+export const DAY_NS = 24n * HOUR_NS_BIGINT;
 /** The maximum length of a window. */
 export const WINDOW_HOURS_MAX = 168;
 /** The exclusive upper bound of time offsets in any window. */
 export const WINDOW_OFFSET_END_NS = WINDOW_HOURS_MAX * HOUR_NS;
 /** The range of valid point times, which is the same as in InfluxDB 1.x. */
-export const TIME_MIN = -9_223_372_036_854_775_806n;
-export const TIME_MAX = 9_223_372_036_854_775_806n;
+export const POINT_TIME_NS_MIN = -9_223_372_036_854_775_806n;
+export const POINT_TIME_NS_MAX = 9_223_372_036_854_775_806n;
 
 /** Returns the start hour of the window that contains `seconds` (whole seconds since 1970). */
-export function windowStartOfSeconds(seconds: number, windowHours: number): number {
-  return Math.floor(seconds / (windowHours * HOUR_S)) * windowHours;
+export function windowStartHourFromSeconds(seconds: number, windowHours: number): number {
+  return Math.floor(seconds / (windowHours * HOUR_SECONDS)) * windowHours;
 }
 
 /** Returns the start hour of the window that contains `time`. */
-export function windowStartOf(time: bigint, windowHours: number): number {
-  return windowStartOfSeconds(toEpochSeconds(time), windowHours);
+export function windowStartHourFromNs(time: bigint, windowHours: number): number {
+  return windowStartHourFromSeconds(toEpochSeconds(time), windowHours);
 }
 
 /** Converts whole seconds and nanoseconds (0 … 999,999,999) to a nanosecond offset in a window. */
-export function windowOffsetOfSeconds(startHour: number, seconds: number, nanos: number): number {
-  return (seconds - startHour * HOUR_S) * 1e9 + nanos;
+export function windowOffsetFromSeconds(startHour: number, seconds: number, nanos: number): number {
+  return (seconds - startHour * HOUR_SECONDS) * 1e9 + nanos;
 }
 
 /** Returns the nanoseconds from a window's start to `time`. The result is exact up to 104 days. */
-export function windowOffsetOf(startHour: number, time: bigint): number {
-  return Number(time - BigInt(startHour) * HOUR_NS_BIG);
+export function windowOffsetFromNs(startHour: number, time: bigint): number {
+  return Number(time - BigInt(startHour) * HOUR_NS_BIGINT);
 }
 
 /** Converts an offset in a window to nanoseconds since 1970. */
-export function timeAtOffset(startHour: number, offset: number): bigint {
-  return BigInt(startHour) * HOUR_NS_BIG + BigInt(offset);
+export function windowOffsetToEpochNs(startHour: number, offset: number): bigint {
+  return BigInt(startHour) * HOUR_NS_BIGINT + BigInt(offset);
 }
 
 /** Returns whole seconds since 1970. Negative times are rounded down, not toward zero. */

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { fieldType } from "../columns/field-type.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
 import { Catalog } from "./catalog.ts";
 import type { RetentionPolicy } from "./retention-policy.ts";
-import { HOUR_NS_BIG } from "./series-time.ts";
+import { HOUR_NS_BIGINT } from "./series-time.ts";
 import {
-  fullSecondsRange,
+  allTimeRangeInSeconds,
   ensureShardGroup,
   fieldIdsInGroup,
   shardGroupAt,
@@ -20,7 +20,7 @@ const policy: RetentionPolicy = {
   id: 7,
   name: "p",
   duration: 0n,
-  shardDuration: 168n * HOUR_NS_BIG,
+  shardDuration: 168n * HOUR_NS_BIGINT,
   replication: 1,
   windowHours: 168,
 };
@@ -35,7 +35,7 @@ test("ensureShardGroup() uses the same boundaries as InfluxDB", async () => {
     [720, "2026-01-19T00:00:00Z", "2026-01-05T00:00:00Z", "2026-02-04T00:00:00Z"],
   ] as const;
   for (const [id, [hours, at, from, to]] of cases.entries()) {
-    const shardDuration = BigInt(hours) * HOUR_NS_BIG;
+    const shardDuration = BigInt(hours) * HOUR_NS_BIGINT;
     const group = shard.run((tx) =>
       ensureShardGroup(tx, { ...policy, id, shardDuration }, unix(at)),
     );
@@ -47,7 +47,7 @@ test("ensureShardGroup() uses the same boundaries as InfluxDB", async () => {
 
 test("groups of an altered policy do not overlap", async () => {
   const { shard } = await openTestShard();
-  const shorter = { ...policy, shardDuration: 24n * HOUR_NS_BIG };
+  const shorter = { ...policy, shardDuration: 24n * HOUR_NS_BIGINT };
   const monday = unix("2026-01-12T00:00:00Z");
   shard.run((tx) => {
     ensureShardGroup(tx, shorter, monday + 2 * day);
@@ -56,7 +56,7 @@ test("groups of an altered policy do not overlap", async () => {
     assert.equal(ensureShardGroup(tx, shorter, monday + 6 * day).from, monday + 3 * day);
   });
   const days = Array.from(
-    shardGroupsBetween(shard.tip, policy.id, fullSecondsRange),
+    shardGroupsBetween(shard.tip, policy.id, allTimeRangeInSeconds),
     ({ from, to }) => {
       return [(from - monday) / day, (to - monday) / day];
     },
@@ -76,7 +76,7 @@ test("legacy groups contain the fields that predate shard groups", async () => {
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const m = shard.run((tx) => catalog.ensureMeasurement(tx, database, "m"));
   // This is the state that an earlier release leaves.
-  m.setField({ id: 0, name: "old", type: fieldType.integer });
+  m.setField({ id: 0, name: "old", type: fieldTypeCodes.integer });
   const policyId = catalog.requirePolicy(database).id;
   const windows = [
     { policyId, startHour: 0 },
@@ -103,7 +103,8 @@ test("groups are removed with their last window, field lists with their measurem
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const own = catalog.requirePolicy(database);
   const m = shard.run((tx) => catalog.ensureMeasurement(tx, database, "m"));
-  const count = (): number => [...shardGroupsBetween(shard.tip, own.id, fullSecondsRange)].length;
+  const count = (): number =>
+    [...shardGroupsBetween(shard.tip, own.id, allTimeRangeInSeconds)].length;
   const group = shard.run((tx) => {
     const made = ensureShardGroup(tx, own, 0);
     putGroupFieldIds(tx, made, { measurement: m, ids: [3] });

@@ -20,12 +20,18 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, encodeKeyU48, encodeKeyU8, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { catalogPrefix, countersKey, jsonBytes, prefixEnd, readJson } from "./catalog-rows.ts";
-import type { CatalogCounters } from "./catalog-rows.ts";
+import {
+  catalogPrefix,
+  catalogIdCountersKey,
+  encodeJsonBytes,
+  prefixUpperBound,
+  decodeJsonBytes,
+} from "./catalog-rows.ts";
+import type { CatalogIdCounters } from "./catalog-rows.ts";
 import type { Measurement } from "./measurement.ts";
 import type { RetentionPolicy } from "./retention-policy.ts";
-import type { WindowId } from "./rows.ts";
-import { HOUR_S, SECOND_NS } from "./series-time.ts";
+import type { TimeWindowId } from "./rows.ts";
+import { HOUR_SECONDS, SECOND_NS } from "./series-time.ts";
 
 const groupPrefix: Key = catalogPrefix + encodeKeyU8(4);
 const fieldsPrefix: Key = catalogPrefix + encodeKeyU8(5);
@@ -35,7 +41,7 @@ const ORIGIN_S = 62_135_596_800;
 /** The bias that is added to seconds in keys to make them positive. */
 const SECOND_BIAS = 2 ** 40;
 /** A range of seconds that includes every valid point time. */
-export const fullSecondsRange = { from: 1 - SECOND_BIAS, to: SECOND_BIAS - 1 };
+export const allTimeRangeInSeconds = { from: 1 - SECOND_BIAS, to: SECOND_BIAS - 1 };
 /** If a query spans this many groups, all fields are assumed to be present. */
 const GROUPS_SEEN_MAX = 10_000;
 /** The maximum number of legacy groups to create. Beyond it, adjacent windows share a group. */
@@ -59,8 +65,8 @@ interface GroupRow {
  * version that supports them.
  */
 export function hasShardGroups(view: ReadView): boolean {
-  const bytes = view.get(countersKey);
-  return bytes !== undefined && readJson<CatalogCounters>(bytes).hasGroups === true;
+  const bytes = view.get(catalogIdCountersKey);
+  return bytes !== undefined && decodeJsonBytes<CatalogIdCounters>(bytes).hasGroups === true;
 }
 
 /** Returns the group that contains `second`, or undefined if none exists yet. */
@@ -118,7 +124,7 @@ export function fieldIdsInGroup(
   measurement: Measurement,
 ): readonly number[] {
   const bytes = view.get(fieldsKey(group, measurement.id));
-  if (bytes !== undefined) return readJson<readonly number[]>(bytes);
+  if (bytes !== undefined) return decodeJsonBytes<readonly number[]>(bytes);
   if (!group.isOld) return [];
   return measurement.fields.filter(({ isGrouped }) => isGrouped !== true).map(({ id }) => id);
 }
@@ -149,7 +155,7 @@ export class ShardGroupCache {
 }
 
 /** The groups of a set of policies within a time range. They are read once for all measurements. */
-export class ShardGroupRange {
+export class ShardGroupsInTimeRange {
   readonly #view: ReadView;
   readonly #span: Span;
   #isKept: boolean | undefined;
@@ -209,20 +215,20 @@ export function putGroupFieldIds(
   group: ShardGroup,
   { measurement, ids }: { readonly measurement: Measurement; readonly ids: Iterable<number> },
 ): void {
-  tx.put(fieldsKey(group, measurement.id), jsonBytes([...ids]));
+  tx.put(fieldsKey(group, measurement.id), encodeJsonBytes([...ids]));
 }
 
 /** Creates legacy groups for windows that were written before shard groups were recorded. */
 export function createLegacyShardGroups(
   tx: Transaction,
-  windows: readonly (WindowId & { readonly windowHours: number })[],
+  windows: readonly (TimeWindowId & { readonly windowHours: number })[],
 ): void {
   const shared = Math.ceil(windows.length / OLD_GROUPS_MAX);
   let open: ShardGroup | undefined;
   let count = 0;
   for (const { policyId, startHour, windowHours } of windows) {
-    const from = startHour * HOUR_S;
-    const to = from + windowHours * HOUR_S;
+    const from = startHour * HOUR_SECONDS;
+    const to = from + windowHours * HOUR_SECONDS;
     const isNext = open?.policyId === policyId && open.to === from && count < shared;
     if (open !== undefined && !isNext) putGroup(tx, open);
     count = isNext ? count + 1 : 1;
@@ -235,14 +241,14 @@ export function createLegacyShardGroups(
 export function removeShardGroup(tx: Transaction, { policyId, from }: ShardGroup): void {
   tx.delete(groupKey(policyId, from));
   const fields = fieldsPrefix + groupKeySuffix(policyId, from);
-  tx.deleteRange(fields, prefixEnd(fields));
+  tx.deleteRange(fields, prefixUpperBound(fields));
 }
 
 /** Removes the groups of a dropped policy. Policy ids are never reused. */
 export function removePolicyShardGroups(tx: Transaction, policyId: number): void {
   for (const prefix of [groupPrefix, fieldsPrefix]) {
-    const ofPolicy = prefix + encodeKeyU32(policyId);
-    tx.deleteRange(ofPolicy, prefixEnd(ofPolicy));
+    const policyPrefix = prefix + encodeKeyU32(policyId);
+    tx.deleteRange(policyPrefix, prefixUpperBound(policyPrefix));
   }
 }
 
@@ -252,7 +258,7 @@ export function removeGroupFieldIds(
   policyId: number,
   measurementId: number,
 ): void {
-  const groups = [...shardGroupsBetween(tx, policyId, fullSecondsRange)];
+  const groups = [...shardGroupsBetween(tx, policyId, allTimeRangeInSeconds)];
   for (const group of groups) {
     const key = fieldsKey(group, measurementId);
     if (tx.get(key) !== undefined) tx.delete(key);
@@ -265,22 +271,22 @@ function neighbour(
   policyId: number,
   where: { readonly before: number } | { readonly after: number },
 ): ShardGroup | undefined {
-  const ofPolicy = groupPrefix + encodeKeyU32(policyId);
+  const policyPrefix = groupPrefix + encodeKeyU32(policyId);
   const rows =
     "before" in where
-      ? view.range(ofPolicy, groupKey(policyId, where.before), { reverse: true, limit: 1 })
-      : view.range(groupKey(policyId, where.after), prefixEnd(ofPolicy), { limit: 1 });
+      ? view.range(policyPrefix, groupKey(policyId, where.before), { reverse: true, limit: 1 })
+      : view.range(groupKey(policyId, where.after), prefixUpperBound(policyPrefix), { limit: 1 });
   for (const row of rows) return groupOf(policyId, row);
   return undefined;
 }
 
 function putGroup(tx: Transaction, { policyId, from, to, isOld }: ShardGroup): void {
   const row: GroupRow = isOld ? { to, isOld } : { to };
-  tx.put(groupKey(policyId, from), jsonBytes(row));
+  tx.put(groupKey(policyId, from), encodeJsonBytes(row));
 }
 
 function groupOf(policyId: number, [key, bytes]: readonly [Key, Uint8Array]): ShardGroup {
-  const { to, isOld = false } = readJson<GroupRow>(bytes);
+  const { to, isOld = false } = decodeJsonBytes<GroupRow>(bytes);
   return { policyId, from: readKeyU48(key, groupPrefix.length + 4) - SECOND_BIAS, to, isOld };
 }
 

@@ -5,11 +5,11 @@
 import { corruptPointsError } from "./series-bytes.ts";
 
 /** The number of values that are packed together with the same bit width. */
-export const PACK_GROUP_SIZE = 128;
+export const VALUES_PER_PACKED_GROUP = 128;
 /** The maximum number of groups loaded at once, which is enough for one column of a block. */
 const GROUPS_MAX = 8;
 /** Space for GROUPS_MAX groups of 64-bit numbers, plus one word that bitUnpack() reads ahead. */
-const WORDS_MAX = (GROUPS_MAX * PACK_GROUP_SIZE * 64) / 32 + 1;
+const WORDS_MAX = (GROUPS_MAX * VALUES_PER_PACKED_GROUP * 64) / 32 + 1;
 
 /** The scratch buffer for packing and unpacking. */
 const words = new Int32Array(WORDS_MAX);
@@ -46,10 +46,10 @@ export function bitPack(numbers: Uint32Array, count: number, width: number): Uin
 }
 
 /**
- * Loads up to 8 packed groups for bitUnpack() and readLoadedDoubles(). Full groups occupy whole
- * words, so every group starts on a word boundary.
+ * Loads up to 8 packed groups for bitUnpack() and readDoublesFromUnpackBuffer(). Full groups occupy
+ * whole words, so every group starts on a word boundary.
  */
-export function loadPackedBytes(bytes: Uint8Array, at: number, length: number): void {
+export function loadUnpackBuffer(bytes: Uint8Array, at: number, length: number): void {
   if (at + length > bytes.length) throw corruptPointsError("packed numbers end too early");
   wordBytes.set(bytes.subarray(at, at + length));
 }
@@ -83,7 +83,7 @@ export function bitUnpack(
 }
 
 /** Returns `count` unpacked doubles that start at byte `at` of the loaded data. */
-export function readLoadedDoubles(at: number, count: number): Float64Array {
+export function readDoublesFromUnpackBuffer(at: number, count: number): Float64Array {
   return doubles.subarray(at >>> 3, (at >>> 3) + count);
 }
 

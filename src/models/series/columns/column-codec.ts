@@ -1,6 +1,6 @@
 /** Encodes and decodes one column of a block. block.ts describes the surrounding layout. */
 import type { Column, PresenceFlags } from "./column.ts";
-import { fieldType } from "./field-type.ts";
+import { fieldTypeCodes } from "./field-type.ts";
 import type { FieldType } from "./field-type.ts";
 import { decodeFlags, encodeFlags } from "./flag-codec.ts";
 import { decodeXorDoubles, decodeFloats, encodeXorDoubles, encodeFloats } from "./float-codec.ts";
@@ -36,26 +36,26 @@ export function encodeColumn(writer: SeriesByteWriter, column: Column, rows: Row
     encodeFlags(writer, present, count);
     count = present.reduce((sum, flag) => sum + flag, 0);
   }
-  const places = sparse === 0 ? undefined : present;
-  if (column.type === fieldType.string) {
+  const presenceFlags = sparse === 0 ? undefined : present;
+  if (column.type === fieldTypeCodes.string) {
     const texts = column.values.slice(start, end);
     encodeStringColumn(
       writer,
-      places === undefined ? texts : texts.filter((_, i) => places[i] === 1),
+      presenceFlags === undefined ? texts : texts.filter((_, i) => presenceFlags[i] === 1),
     );
     return { kind: sparse, count, summary: undefined };
   }
-  if (column.type === fieldType.boolean) {
-    encodeFlags(writer, dense(column.values.subarray(start, end), places), count);
+  if (column.type === fieldTypeCodes.boolean) {
+    encodeFlags(writer, dense(column.values.subarray(start, end), presenceFlags), count);
     return { kind: sparse, count, summary: undefined };
   }
   if (!(column.values instanceof Float64Array)) {
-    const values = dense(column.values.slice(start, end), places);
+    const values = dense(column.values.slice(start, end), presenceFlags);
     encodeXorDoubles(writer, new Float64Array(values.buffer), count);
     return { kind: sparse | columnKindMasks.wide, count, summary: undefined };
   }
-  const values = dense(column.values.subarray(start, end), places);
-  if (column.type === fieldType.float) encodeFloats(writer, values, count);
+  const values = dense(column.values.subarray(start, end), presenceFlags);
+  if (column.type === fieldTypeCodes.float) encodeFloats(writer, values, count);
   else encodeIntegers(writer, values, count);
   const summary = summarizeNumbers(values, count);
   if (summary === undefined) return { kind: sparse, count, summary };
@@ -84,7 +84,7 @@ interface StoredColumn {
 export function decodeColumn(reader: SeriesByteReader, column: StoredColumn): Column {
   const { type, count, points } = column;
   const present = readPresence(reader, column);
-  if (type === fieldType.string) {
+  if (type === fieldTypeCodes.string) {
     const texts = decodeStringColumn(reader, count);
     return {
       type,
@@ -92,11 +92,11 @@ export function decodeColumn(reader: SeriesByteReader, column: StoredColumn): Co
       present,
     };
   }
-  if (type === fieldType.boolean) {
+  if (type === fieldTypeCodes.boolean) {
     const values = decodeFlags(reader, count);
     return { type, values: expandSparse(values, Uint8Array, present), present };
   }
-  if (type === fieldType.float) {
+  if (type === fieldTypeCodes.float) {
     const values = decodeFloats(reader, count);
     return { type, values: expandSparse(values, Float64Array, present), present };
   }
@@ -106,7 +106,7 @@ export function decodeColumn(reader: SeriesByteReader, column: StoredColumn): Co
       points,
       present,
     );
-    if (type === fieldType.integer) return { type, values, present };
+    if (type === fieldTypeCodes.integer) return { type, values, present };
     return { type, values: new BigUint64Array(values.buffer), present };
   }
   const values = decodeIntegers(reader, count);

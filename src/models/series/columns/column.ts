@@ -3,31 +3,31 @@
  * the field. Integers are doubles if the whole column consists of safe integers, which is nearly
  * always the case, and 64-bit integers otherwise. Consumers must handle both forms.
  */
-import type { fieldType } from "./field-type.ts";
+import type { fieldTypeCodes } from "./field-type.ts";
 
 export type Column =
   | {
-      readonly type: typeof fieldType.float;
+      readonly type: typeof fieldTypeCodes.float;
       readonly values: Float64Array;
       readonly present: PresenceFlags;
     }
   | {
-      readonly type: typeof fieldType.integer;
+      readonly type: typeof fieldTypeCodes.integer;
       readonly values: Float64Array | BigInt64Array;
       readonly present: PresenceFlags;
     }
   | {
-      readonly type: typeof fieldType.unsigned;
+      readonly type: typeof fieldTypeCodes.unsigned;
       readonly values: Float64Array | BigUint64Array;
       readonly present: PresenceFlags;
     }
   | {
-      readonly type: typeof fieldType.string;
+      readonly type: typeof fieldTypeCodes.string;
       readonly values: readonly string[];
       readonly present: PresenceFlags;
     }
   | {
-      readonly type: typeof fieldType.boolean;
+      readonly type: typeof fieldTypeCodes.boolean;
       /** Each value is 0 (false) or 1 (true). */
       readonly values: Uint8Array;
       readonly present: PresenceFlags;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertColumn, convertValue } from "./convert-column.ts";
-import { fieldType } from "./field-type.ts";
+import { convertColumn, convertFieldValue } from "./convert-column.ts";
+import { fieldTypeCodes } from "./field-type.ts";
 
-test("convertValue() parses numeric and boolean strings, but no other strings", () => {
-  const { float, integer, string, boolean } = fieldType;
+test("convertFieldValue() parses numeric and boolean strings, but no other strings", () => {
+  const { float, integer, string, boolean } = fieldTypeCodes;
   const cases = [
     [1.9, integer, 1],
     [-1.9, integer, -1],
@@ -30,18 +30,21 @@ test("convertValue() parses numeric and boolean strings, but no other strings", 
     ["a", integer, undefined],
   ] as const;
   for (const [value, type, expected] of cases) {
-    assert.equal(convertValue(value, type), expected, `${String(value)} as ${type}`);
+    assert.equal(convertFieldValue(value, type), expected, `${String(value)} as ${type}`);
   }
 });
 
 test("convertColumn() omits values that cannot be converted", () => {
-  const texts = { type: fieldType.string, values: ["1", "x", "3"] } as const;
-  assert.deepEqual(convertColumn({ ...texts, present: Uint8Array.of(1, 1, 0) }, fieldType.float), {
-    type: fieldType.float,
-    values: Float64Array.of(1, 0, 0),
-    present: Uint8Array.of(1, 0, 0),
-  });
+  const texts = { type: fieldTypeCodes.string, values: ["1", "x", "3"] } as const;
+  assert.deepEqual(
+    convertColumn({ ...texts, present: Uint8Array.of(1, 1, 0) }, fieldTypeCodes.float),
+    {
+      type: fieldTypeCodes.float,
+      values: Float64Array.of(1, 0, 0),
+      present: Uint8Array.of(1, 0, 0),
+    },
+  );
   assert.equal(convertColumn({ ...texts, present: Uint8Array.of(0, 1, 0) }, 1), undefined);
-  const flags = { type: fieldType.boolean, values: Uint8Array.of(1, 0), present: undefined };
-  assert.deepEqual(convertColumn(flags, fieldType.string)?.values, ["true", "false"]);
+  const flags = { type: fieldTypeCodes.boolean, values: Uint8Array.of(1, 0), present: undefined };
+  assert.deepEqual(convertColumn(flags, fieldTypeCodes.string)?.values, ["true", "false"]);
 });

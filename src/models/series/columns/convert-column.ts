@@ -4,7 +4,7 @@
  */
 import { INT64_MAX, INT64_MIN, UINT64_MAX } from "../../../base/bigints.ts";
 import type { Column } from "./column.ts";
-import { fieldType } from "./field-type.ts";
+import { fieldTypeCodes } from "./field-type.ts";
 import type { FieldType } from "./field-type.ts";
 import { MutableColumn } from "./mutable-column.ts";
 
@@ -25,7 +25,10 @@ export function convertColumn(column: Column, type: FieldType): Column | undefin
   for (let row = 0; row < count; row++) {
     if (column.present?.[row] === 0) continue;
     const stored = column.values[row] as number | bigint | string;
-    const value = convertValue(column.type === fieldType.boolean ? stored === 1 : stored, type);
+    const value = convertFieldValue(
+      column.type === fieldTypeCodes.boolean ? stored === 1 : stored,
+      type,
+    );
     if (value === undefined) continue;
     if (typeof value === "string") converted.setText(row, value);
     else if (typeof value === "bigint") converted.setBig(row, value);
@@ -38,17 +41,17 @@ export function convertColumn(column: Column, type: FieldType): Column | undefin
  * Converts a value to `type`, or returns undefined if that is impossible. Only integers outside the
  * safe range are returned as bigints.
  */
-export function convertValue(value: FieldValue, type: FieldType): FieldValue | undefined {
+export function convertFieldValue(value: FieldValue, type: FieldType): FieldValue | undefined {
   switch (type) {
-    case fieldType.string:
+    case fieldTypeCodes.string:
       return String(value);
-    case fieldType.boolean:
+    case fieldTypeCodes.boolean:
       return typeof value === "string" ? booleanTexts.get(value.trim()) : Boolean(value);
-    case fieldType.integer:
+    case fieldTypeCodes.integer:
       return clampInteger(integerOf(value), INT64_MIN, INT64_MAX);
-    case fieldType.unsigned:
+    case fieldTypeCodes.unsigned:
       return clampInteger(integerOf(value), 0n, UINT64_MAX);
-    case fieldType.float:
+    case fieldTypeCodes.float:
       return numberOf(value);
   }
 }

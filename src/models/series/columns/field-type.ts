@@ -1,9 +1,9 @@
 /** The types of field values and their stored codes. */
 
 /** The code of each type. These numbers are stored and must never change. */
-export const fieldType = { float: 1, integer: 2, string: 3, boolean: 4, unsigned: 5 } as const;
+export const fieldTypeCodes = { float: 1, integer: 2, string: 3, boolean: 4, unsigned: 5 } as const;
 
-export type FieldType = (typeof fieldType)[keyof typeof fieldType];
+export type FieldType = (typeof fieldTypeCodes)[keyof typeof fieldTypeCodes];
 
 /** The user-visible type names, in the order of their codes. */
 export const fieldTypeNames = ["float", "integer", "string", "boolean", "unsigned"] as const;
@@ -11,11 +11,11 @@ export const fieldTypeNames = ["float", "integer", "string", "boolean", "unsigne
 export type FieldTypeName = (typeof fieldTypeNames)[number];
 
 const byStrength: readonly FieldType[] = [
-  fieldType.float,
-  fieldType.integer,
-  fieldType.unsigned,
-  fieldType.string,
-  fieldType.boolean,
+  fieldTypeCodes.float,
+  fieldTypeCodes.integer,
+  fieldTypeCodes.unsigned,
+  fieldTypeCodes.string,
+  fieldTypeCodes.boolean,
 ];
 
 /** Returns the type that takes precedence when a field has several, as in InfluxDB 1.x. */
@@ -28,11 +28,15 @@ export function fieldTypeName(type: FieldType): FieldTypeName {
 }
 
 export function isFieldType(type: number): type is FieldType {
-  return type >= fieldType.float && type <= fieldType.unsigned;
+  return type >= fieldTypeCodes.float && type <= fieldTypeCodes.unsigned;
 }
 
 export function isNumberType(type: FieldType): type is NumberType {
-  return type === fieldType.float || type === fieldType.integer || type === fieldType.unsigned;
+  return (
+    type === fieldTypeCodes.float ||
+    type === fieldTypeCodes.integer ||
+    type === fieldTypeCodes.unsigned
+  );
 }
 
-type NumberType = (typeof fieldType)["float" | "integer" | "unsigned"];
+type NumberType = (typeof fieldTypeCodes)["float" | "integer" | "unsigned"];

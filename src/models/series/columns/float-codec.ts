@@ -11,9 +11,9 @@
  * columns with values outside the safe range use this encoding too.
  */
 import {
-  PACK_GROUP_SIZE,
+  VALUES_PER_PACKED_GROUP,
   packedGroupByteLength,
-  loadPackedBytes,
+  loadUnpackBuffer,
   bitPack,
   bitUnpack,
 } from "./bit-pack.ts";
@@ -27,8 +27,8 @@ const BITS = 16;
 const DECIMAL_BYTES = 4;
 
 const powers = Array.from({ length: EXPONENT_MAX + 1 }, (_, exponent) => 10 ** exponent);
-const lows = new Uint32Array(PACK_GROUP_SIZE);
-const highs = new Uint32Array(PACK_GROUP_SIZE);
+const lows = new Uint32Array(VALUES_PER_PACKED_GROUP);
+const highs = new Uint32Array(VALUES_PER_PACKED_GROUP);
 const trialWriter = new SeriesByteWriter();
 
 /** Writes the first `count` (at least 1) doubles. */
@@ -86,15 +86,18 @@ export function encodeXorDoubles(
   writer.u8(BITS);
   const bits = new Uint32Array(values.buffer, values.byteOffset, count * 2);
   const headers: (readonly [shift: number, width: number])[] = [];
-  for (let start = 0; start < count; start += PACK_GROUP_SIZE) {
-    const header = xorGroup(bits, { start, count: Math.min(PACK_GROUP_SIZE, count - start) });
+  for (let start = 0; start < count; start += VALUES_PER_PACKED_GROUP) {
+    const header = xorGroup(bits, {
+      start,
+      count: Math.min(VALUES_PER_PACKED_GROUP, count - start),
+    });
     headers.push(header);
     writer.u8(header[0]);
     writer.u8(header[1]);
   }
   for (const [i, [shift, width]] of headers.entries()) {
-    const size = Math.min(PACK_GROUP_SIZE, count - i * PACK_GROUP_SIZE);
-    xorGroup(bits, { start: i * PACK_GROUP_SIZE, count: size });
+    const size = Math.min(VALUES_PER_PACKED_GROUP, count - i * VALUES_PER_PACKED_GROUP);
+    xorGroup(bits, { start: i * VALUES_PER_PACKED_GROUP, count: size });
     for (let k = 0; k < size; k++) shiftRight(k, shift);
     if (width > 0) writer.raw(bitPack(lows, size, Math.min(width, 32)));
     if (width > 32) writer.raw(bitPack(highs, size, width - 32));
@@ -169,10 +172,10 @@ function decodeBitGroups(reader: SeriesByteReader, count: number): Float64Array 
   let low = 0;
   let high = 0;
   let at = 0;
-  for (let start = 0; start < count; start += PACK_GROUP_SIZE) {
-    const size = Math.min(PACK_GROUP_SIZE, count - start);
-    const shift = headers[start / (PACK_GROUP_SIZE / 2)] as number;
-    const width = headers[start / (PACK_GROUP_SIZE / 2) + 1] as number;
+  for (let start = 0; start < count; start += VALUES_PER_PACKED_GROUP) {
+    const size = Math.min(VALUES_PER_PACKED_GROUP, count - start);
+    const shift = headers[start / (VALUES_PER_PACKED_GROUP / 2)] as number;
+    const width = headers[start / (VALUES_PER_PACKED_GROUP / 2) + 1] as number;
     unpackBits(at, size, width);
     at += packedGroupByteLength(size, width);
     for (let i = 0; i < size; i++) {
@@ -192,18 +195,18 @@ function decodeBitGroups(reader: SeriesByteReader, count: number): Float64Array 
 
 /** Returns the shift and width of each group, and loads the packed data for unpacking. */
 function readHeaders(reader: SeriesByteReader, count: number): Uint8Array {
-  const headers = new Uint8Array(Math.ceil(count / PACK_GROUP_SIZE) * 2);
+  const headers = new Uint8Array(Math.ceil(count / VALUES_PER_PACKED_GROUP) * 2);
   let length = 0;
   for (let i = 0; i < headers.length; i += 2) {
     const shift = (headers[i] = reader.u8());
     const width = (headers[i + 1] = reader.u8());
     if (shift > 63 || width > 64 - shift) throw corruptPointsError(`doubles have ${width} bits`);
     length += packedGroupByteLength(
-      Math.min(PACK_GROUP_SIZE, count - (i / 2) * PACK_GROUP_SIZE),
+      Math.min(VALUES_PER_PACKED_GROUP, count - (i / 2) * VALUES_PER_PACKED_GROUP),
       width,
     );
   }
-  loadPackedBytes(reader.bytes, reader.at, length);
+  loadUnpackBuffer(reader.bytes, reader.at, length);
   reader.at += length;
   return headers;
 }

@@ -9,7 +9,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 
 const FIRST_BYTES = 1024;
 /** The maximum encoded size of a number. */
-export const LEB_BYTES_MAX = 5;
+export const LEB128_BYTES_MAX = 5;
 /** Up to this length, copying in a loop is faster than a native call. */
 const LOOP_BYTES_MAX = 40;
 
@@ -26,7 +26,7 @@ export class IndexByteWriter {
   }
 
   leb(value: number): void {
-    this.reserve(LEB_BYTES_MAX);
+    this.reserve(LEB128_BYTES_MAX);
     this.at = writeVarint(this.bytes, this.at, value);
   }
 

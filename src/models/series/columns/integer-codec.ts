@@ -18,10 +18,10 @@
  */
 import {
   bitWidthOf,
-  PACK_GROUP_SIZE,
+  VALUES_PER_PACKED_GROUP,
   packedGroupByteLength,
-  loadPackedBytes,
-  readLoadedDoubles,
+  loadUnpackBuffer,
+  readDoublesFromUnpackBuffer,
   bitPack,
   bitUnpack,
 } from "./bit-pack.ts";
@@ -38,8 +38,8 @@ const U32 = 0x100000000;
 /** Deltas up to this size are exact in a double, and so is the difference of two such deltas. */
 const DELTA_MAX = 2 ** 52;
 
-const lows = new Uint32Array(PACK_GROUP_SIZE);
-const highs = new Uint32Array(PACK_GROUP_SIZE);
+const lows = new Uint32Array(VALUES_PER_PACKED_GROUP);
+const highs = new Uint32Array(VALUES_PER_PACKED_GROUP);
 
 /** How a group is packed. */
 interface Group {
@@ -67,8 +67,8 @@ export function encodeIntegers(
   writer.u8(GROUPS);
   writer.integer(first);
   const groups: Group[] = [];
-  for (let start = 0; start < count; start += PACK_GROUP_SIZE) {
-    const group = groupOf(values, start, Math.min(start + PACK_GROUP_SIZE, count));
+  for (let start = 0; start < count; start += VALUES_PER_PACKED_GROUP) {
+    const group = groupOf(values, start, Math.min(start + VALUES_PER_PACKED_GROUP, count));
     groups.push(group);
     writer.u8(group.width + (group.isDeltas ? DELTAS : 0));
     writer.integer(group.base);
@@ -103,13 +103,13 @@ function groupOf(values: Float64Array, start: number, end: number): Group {
     if (delta > deltaMax) deltaMax = delta;
   }
   const areDeltasSafe = deltaMin >= -DELTA_MAX && deltaMax <= DELTA_MAX;
-  const ofDeltas = areDeltasSafe ? bitsOfRange(deltaMin, deltaMax) : RAW_WIDTH;
-  const ofValues = bitsOfRange(min, max);
-  if (ofValues === RAW_WIDTH && ofDeltas === RAW_WIDTH) {
+  const deltaBits = areDeltasSafe ? bitsOfRange(deltaMin, deltaMax) : RAW_WIDTH;
+  const valueBits = bitsOfRange(min, max);
+  if (valueBits === RAW_WIDTH && deltaBits === RAW_WIDTH) {
     return { start, end, isDeltas: false, base: 0, width: RAW_WIDTH };
   }
-  if (ofValues <= ofDeltas) return { start, end, isDeltas: false, base: min, width: ofValues };
-  return { start, end, isDeltas: true, base: deltaMin, width: ofDeltas };
+  if (valueBits <= deltaBits) return { start, end, isDeltas: false, base: min, width: valueBits };
+  return { start, end, isDeltas: true, base: deltaMin, width: deltaBits };
 }
 
 function bitsOfRange(min: number, max: number): number {
@@ -153,7 +153,7 @@ export function decodeIntegers(reader: SeriesByteReader, count: number): Float64
 }
 
 function decodeGroups(reader: SeriesByteReader, values: Float64Array, first: number): void {
-  const groups = Math.ceil(values.length / PACK_GROUP_SIZE);
+  const groups = Math.ceil(values.length / VALUES_PER_PACKED_GROUP);
   const kinds = new Uint8Array(groups);
   const bases = new Float64Array(groups);
   let length = 0;
@@ -165,21 +165,21 @@ function decodeGroups(reader: SeriesByteReader, values: Float64Array, first: num
     kinds[i] = kind;
     bases[i] = reader.safeInteger();
     length += packedGroupByteLength(
-      Math.min(PACK_GROUP_SIZE, values.length - i * PACK_GROUP_SIZE),
+      Math.min(VALUES_PER_PACKED_GROUP, values.length - i * VALUES_PER_PACKED_GROUP),
       width,
     );
   }
-  loadPackedBytes(reader.bytes, reader.at, length);
+  loadUnpackBuffer(reader.bytes, reader.at, length);
   reader.at += length;
   let before = first;
   let at = 0;
   for (let i = 0; i < groups; i++) {
-    const start = i * PACK_GROUP_SIZE;
-    const count = Math.min(PACK_GROUP_SIZE, values.length - start);
+    const start = i * VALUES_PER_PACKED_GROUP;
+    const count = Math.min(VALUES_PER_PACKED_GROUP, values.length - start);
     const kind = kinds[i] as number;
     const width = kind & (DELTAS - 1);
     const base = bases[i] as number;
-    if (width === RAW_WIDTH) copyRaw(values, start, readLoadedDoubles(at, count));
+    if (width === RAW_WIDTH) copyRaw(values, start, readDoublesFromUnpackBuffer(at, count));
     else {
       unpackGroup(at, count, width);
       const group = { start, count, base };

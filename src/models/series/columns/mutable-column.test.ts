@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fieldType } from "./field-type.ts";
+import { fieldTypeCodes } from "./field-type.ts";
 import { MutableColumn } from "./mutable-column.ts";
 
 test("MutableColumn widens signed and unsigned integers, and keeps earlier values", () => {
   const cases = [
-    [fieldType.integer, BigInt64Array.of(5n, 0n, -(2n ** 63n))],
-    [fieldType.unsigned, BigUint64Array.of(5n, 0n, 2n ** 64n - 1n)],
+    [fieldTypeCodes.integer, BigInt64Array.of(5n, 0n, -(2n ** 63n))],
+    [fieldTypeCodes.unsigned, BigUint64Array.of(5n, 0n, 2n ** 64n - 1n)],
   ] as const;
   for (const [type, values] of cases) {
     const column = new MutableColumn(type, 3);

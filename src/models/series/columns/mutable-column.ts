@@ -1,6 +1,6 @@
 /** Builds a column whose values are set in any order. Integers widen to 64 bits when necessary. */
 import type { Column } from "./column.ts";
-import { fieldType } from "./field-type.ts";
+import { fieldTypeCodes } from "./field-type.ts";
 import type { FieldType } from "./field-type.ts";
 
 const noNumbers = new Float64Array(0);
@@ -19,7 +19,7 @@ export class MutableColumn {
     this.type = type;
     this.#count = count;
     this.#present = new Uint8Array(count);
-    if (type === fieldType.string) this.#texts = Array.from({ length: count }, () => "");
+    if (type === fieldTypeCodes.string) this.#texts = Array.from({ length: count }, () => "");
     else this.#numbers = new Float64Array(count);
   }
 
@@ -47,7 +47,7 @@ export class MutableColumn {
 
   /** Copies the value at index `from` of another column. The value must be present. */
   copy(at: number, column: Column, from: number): void {
-    if (column.type === fieldType.string) this.setText(at, column.values[from] as string);
+    if (column.type === fieldTypeCodes.string) this.setText(at, column.values[from] as string);
     else if (typeof column.values[from] === "bigint") {
       const value = column.values[from] as bigint;
       const number = Number(value);
@@ -61,13 +61,14 @@ export class MutableColumn {
     if (this.#presentCount === 0) return undefined;
     const present = this.#presentCount === this.#count ? undefined : this.#present;
     const { type } = this;
-    if (type === fieldType.string) return { type, values: this.#texts, present };
-    if (type === fieldType.integer) return { type, values: this.#bigs ?? this.#numbers, present };
-    if (type === fieldType.unsigned) {
+    if (type === fieldTypeCodes.string) return { type, values: this.#texts, present };
+    if (type === fieldTypeCodes.integer)
+      return { type, values: this.#bigs ?? this.#numbers, present };
+    if (type === fieldTypeCodes.unsigned) {
       const wide = this.#bigs && new BigUint64Array(this.#bigs.buffer);
       return { type, values: wide ?? this.#numbers, present };
     }
-    if (type === fieldType.float) return { type, values: this.#numbers, present };
+    if (type === fieldTypeCodes.float) return { type, values: this.#numbers, present };
     return { type, values: Uint8Array.from(this.#numbers), present };
   }
 

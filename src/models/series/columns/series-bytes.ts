@@ -16,7 +16,7 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { CronosError } from "../../../base/errors.ts";
 
 /** The maximum encoded size of a number. */
-export const NUMBER_BYTES_MAX = 9;
+export const ENCODED_NUMBER_BYTES_MAX = 9;
 /** Integers below this magnitude have a zigzag number under 2^31 and use 32-bit arithmetic. */
 const SMALL_MAX = 0x40000000;
 const FIRST_BYTES = 1024;
@@ -48,25 +48,25 @@ export class SeriesByteWriter {
 
   /** Writes a safe integer. */
   integer(value: number): void {
-    this.reserve(NUMBER_BYTES_MAX);
+    this.reserve(ENCODED_NUMBER_BYTES_MAX);
     this.at = putInteger(this.bytes, this.at, value);
   }
 
   /** Writes any 64-bit integer. */
   bigInteger(value: bigint): void {
-    this.reserve(NUMBER_BYTES_MAX);
+    this.reserve(ENCODED_NUMBER_BYTES_MAX);
     this.at = putBigInteger(this.bytes, this.at, value);
   }
 
   /** Writes any double. */
   double(value: number): void {
-    this.reserve(NUMBER_BYTES_MAX);
+    this.reserve(ENCODED_NUMBER_BYTES_MAX);
     this.at = putDouble(this.bytes, this.at, value);
   }
 
   /** Writes a string as length-prefixed UTF-8. */
   text(text: string): void {
-    this.reserve(NUMBER_BYTES_MAX + text.length * 3);
+    this.reserve(ENCODED_NUMBER_BYTES_MAX + text.length * 3);
     const length = Buffer.byteLength(text);
     this.at = putInteger(this.bytes, this.at, length);
     this.at += this.bytes.write(text, this.at, "utf8");

@@ -52,7 +52,7 @@ export interface SeriesLocation {
   readonly seriesId: number;
 }
 
-export interface SeriesView {
+export interface SeriesReadView {
   /**
    * Returns the points of a series with the given fields. A batch may include points that have none
    * of these fields. With an empty field list, the scan returns only the times of all points.

@@ -1,7 +1,7 @@
 /**
  * Column summaries (minimum, maximum and sum), which a query can read without decoding the values.
  */
-import { fieldType } from "./field-type.ts";
+import { fieldTypeCodes } from "./field-type.ts";
 import type { SeriesByteReader } from "./series-bytes.ts";
 import type { ColumnSummary } from "./series-scan.ts";
 
@@ -55,6 +55,6 @@ export function readColumnSummary(
     };
   }
   const type = kind & columnKindMasks.type;
-  if (type !== fieldType.string && type !== fieldType.boolean) return undefined;
+  if (type !== fieldTypeCodes.string && type !== fieldTypeCodes.boolean) return undefined;
   return { count, min: Number.NaN, max: Number.NaN, sum: undefined };
 }

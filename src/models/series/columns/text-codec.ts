@@ -38,8 +38,8 @@ export function encodeStringColumn(writer: SeriesByteWriter, texts: readonly str
   writer.u8(DICTIONARY);
   writer.integer(numbers.size);
   for (const text of numbers.keys()) writer.text(text);
-  const ofTexts = Float64Array.from(texts, (text) => numbers.get(text) as number);
-  encodeIntegers(writer, ofTexts, texts.length);
+  const dictionaryIndexes = Float64Array.from(texts, (text) => numbers.get(text) as number);
+  encodeIntegers(writer, dictionaryIndexes, texts.length);
 }
 
 /** Decodes the output of encodeStringColumn(). Throws CORRUPTION if it is invalid. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { HashIndex } from "./hash-index.ts";
+import { SeriesHashIndex } from "./hash-index.ts";
 
 const dead = 9;
 const options = { isAlive: (id: number) => id !== dead, mergeMin: 1000 };
@@ -11,14 +11,14 @@ function hashOf(id: number): number {
   return Math.imul(id, 0x9e3779b1) >>> 0;
 }
 
-function openHashes(shard: Shard): HashIndex {
-  const hashes = new HashIndex(options);
+function openHashes(shard: Shard): SeriesHashIndex {
+  const hashes = new SeriesHashIndex(options);
   hashes.rebuild(shard.tip);
   return hashes;
 }
 
 /** Adds series with ids from `from` to `to`. Every third one belongs to a dropped measurement. */
-function add(shard: Shard, hashes: HashIndex, [from, to]: readonly [number, number]): void {
+function add(shard: Shard, hashes: SeriesHashIndex, [from, to]: readonly [number, number]): void {
   shard.run((tx) => {
     hashes.begin(tx);
     for (let id = from; id < to; id++) {
@@ -28,7 +28,7 @@ function add(shard: Shard, hashes: HashIndex, [from, to]: readonly [number, numb
   });
 }
 
-function check(shard: Shard, hashes: HashIndex, end: number): void {
+function check(shard: Shard, hashes: SeriesHashIndex, end: number): void {
   for (let id = 1; id < end + 100; id++) {
     const place = { hash: hashOf(id), measurementId: 1 };
     const found = hashes.find(shard.tip, place, (seriesId) => seriesId === id);
@@ -36,7 +36,7 @@ function check(shard: Shard, hashes: HashIndex, end: number): void {
   }
 }
 
-test("HashIndex finds series that were added before, during and after a merge", async () => {
+test("SeriesHashIndex finds series that were added before, during and after a merge", async () => {
   const { shard } = await openTestShard();
   const hashes = openHashes(shard);
   let end = 1;
@@ -60,7 +60,7 @@ test("HashIndex finds series that were added before, during and after a merge", 
   assert.ok(buckets.length >= 64);
 });
 
-test("HashIndex resumes a merge that another process started", async () => {
+test("SeriesHashIndex resumes a merge that another process started", async () => {
   const { shard } = await openTestShard();
   let hashes = openHashes(shard);
   add(shard, hashes, [1, 60_000]);
@@ -75,7 +75,7 @@ test("HashIndex resumes a merge that another process started", async () => {
   }
 });
 
-test("HashIndex rolls back undone additions, and omits deleted series", async () => {
+test("SeriesHashIndex rolls back undone additions, and omits deleted series", async () => {
   const { shard } = await openTestShard();
   const hashes = openHashes(shard);
   add(shard, hashes, [1, 3000]);

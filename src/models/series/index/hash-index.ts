@@ -25,15 +25,15 @@ import { readKeyU32 } from "../../../base/key.ts";
 import { mixBits } from "../../../base/mix-bits.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { BYTES_PER_HASH_ENTRY, WORDS_PER_HASH_ENTRY, HashTable } from "./hash-table.ts";
+import { BYTES_PER_HASH_ENTRY, WORDS_PER_HASH_ENTRY, SeriesHashTable } from "./hash-table.ts";
 import type { HashedSeries, SeriesMatcher } from "./hash-table.ts";
 import { putUint32Array, readUint32Array } from "../columns/index-bytes.ts";
 import {
   hashBucketKey,
-  hashLayoutKey,
-  newHashesKey,
-  newHashesPrefix,
-  prefixEnd,
+  hashIndexLayoutKey,
+  unmergedHashesKey,
+  unmergedHashesPrefix,
+  prefixUpperBound,
 } from "./index-rows.ts";
 
 /** A merge starts when the new hashes reach MERGE_MIN and 1/MERGE_PART of the stored hashes. */
@@ -72,7 +72,7 @@ interface MergeState {
   readonly filter: Uint32Array | undefined;
 }
 
-export interface HashIndexOptions {
+export interface SeriesHashIndexOptions {
   /**
    * Returns whether a measurement still exists. A merge drops the entries of other measurements.
    */
@@ -80,10 +80,10 @@ export interface HashIndexOptions {
   readonly mergeMin?: number | undefined;
 }
 
-export class HashIndex {
+export class SeriesHashIndex {
   readonly #isAlive: (measurementId: number) => boolean;
   readonly #mergeMin: number;
-  #table = new HashTable();
+  #table = new SeriesHashTable();
   /** The number of table entries that have been written to rows. */
   #written = 0;
   /** The sequence number of the next new-hash row. */
@@ -95,21 +95,24 @@ export class HashIndex {
   /** The number of table entries that belong to a merge that an earlier process started. */
   #begunEntries = 0;
 
-  constructor({ isAlive, mergeMin = MERGE_MIN }: HashIndexOptions) {
+  constructor({ isAlive, mergeMin = MERGE_MIN }: SeriesHashIndexOptions) {
     this.#isAlive = isAlive;
     this.#mergeMin = mergeMin;
   }
 
   /** Reloads the in-memory state from the rows. */
   rebuild(view: ReadView): void {
-    this.#table = new HashTable();
+    this.#table = new SeriesHashTable();
     this.#sequence = 1;
     this.#filter = undefined;
     this.#merging = undefined;
     this.#layout = readLayout(view);
     this.#begunEntries = 0;
-    for (const [key, bytes] of view.range(newHashesPrefix, prefixEnd(newHashesPrefix))) {
-      const sequence = readKeyU32(key, newHashesPrefix.length);
+    for (const [key, bytes] of view.range(
+      unmergedHashesPrefix,
+      prefixUpperBound(unmergedHashesPrefix),
+    )) {
+      const sequence = readKeyU32(key, unmergedHashesPrefix.length);
       const words = readUint32Array(bytes);
       for (let at = 0; at < words.length; at += WORDS_PER_HASH_ENTRY) {
         const [hash = 0, measurementId = 0, seriesId = 0] = words.subarray(
@@ -168,7 +171,7 @@ export class HashIndex {
   flush(tx: Transaction): void {
     const words = this.#table.words.subarray(this.#written * WORDS_PER_HASH_ENTRY);
     if (words.length === 0) return;
-    putUint32Array(tx, newHashesKey(this.#sequence++), words);
+    putUint32Array(tx, unmergedHashesKey(this.#sequence++), words);
     this.#written = this.#table.count;
   }
 
@@ -200,7 +203,7 @@ export class HashIndex {
       this.#saveLayout(tx, { ...layout, done, count });
       return false;
     }
-    tx.deleteRange(newHashesPrefix, newHashesKey(layout.until));
+    tx.deleteRange(unmergedHashesPrefix, unmergedHashesKey(layout.until));
     this.#saveLayout(tx, {
       ...emptyLayout,
       bits: layout.nextBits,
@@ -218,7 +221,7 @@ export class HashIndex {
 
   #saveLayout(tx: Transaction, layout: Layout): void {
     const { bits, nextBits, done, until, count } = layout;
-    putUint32Array(tx, hashLayoutKey, Uint32Array.of(bits, nextBits, done, until, count));
+    putUint32Array(tx, hashIndexLayoutKey, Uint32Array.of(bits, nextBits, done, until, count));
     tx.onApplied(() => {
       this.#layout = layout;
     });
@@ -243,13 +246,13 @@ export class HashIndex {
     for (let i = 1; i < starts.length; i++) {
       starts[i] = (starts[i] as number) + (starts[i - 1] as number);
     }
-    const places = starts.slice();
+    const writeOffsets = starts.slice();
     const order = new Uint32Array(entries);
     for (let entry = 0; entry < entries; entry++) {
       const bucket = bucketAt(words[entry * WORDS_PER_HASH_ENTRY] as number, bits);
-      const place = places[bucket] as number;
-      places[bucket] = place + 1;
-      order[place] = entry;
+      const position = writeOffsets[bucket] as number;
+      writeOffsets[bucket] = position + 1;
+      order[position] = entry;
     }
     const filter =
       done === 0 ? new Uint32Array(bloomFilterWordCount(count + entries, FILTER_BITS)) : undefined;
@@ -287,10 +290,10 @@ export class HashIndex {
   /** Combines a bucket's entries with the added table entries, omitting deleted series. */
   #merged(old: Uint8Array, added: Uint32Array): Uint32Array {
     const { words } = this.#table;
-    const gone = new Set<number>();
+    const deletedIds = new Set<number>();
     for (const entry of added) {
       const at = entry * WORDS_PER_HASH_ENTRY;
-      if ((words[at + 1] as number) >= DELETED_FLAG) gone.add(words[at + 2] as number);
+      if ((words[at + 1] as number) >= DELETED_FLAG) deletedIds.add(words[at + 2] as number);
     }
     const merged = new Uint32Array(old.length / 4 + added.length * WORDS_PER_HASH_ENTRY);
     let end = 0;
@@ -300,7 +303,7 @@ export class HashIndex {
         if (measurementId >= DELETED_FLAG || !this.#isAlive(measurementId)) return;
         alive = measurementId;
       }
-      if (gone.size > 0 && gone.has(seriesId)) return;
+      if (deletedIds.size > 0 && deletedIds.has(seriesId)) return;
       merged[end] = hash;
       merged[end + 1] = measurementId;
       merged[end + 2] = seriesId;
@@ -351,17 +354,17 @@ function splitBucket(entries: Uint32Array, bits: number, nextBits: number): read
   const parts = lengths.map((length) => new Uint32Array(length));
   lengths.fill(0);
   for (let at = 0; at < entries.length; at += WORDS_PER_HASH_ENTRY) {
-    const place = bucketAt(entries[at] as number, nextBits) & last;
-    const part = parts[place] as Uint32Array;
-    const to = lengths[place] as number;
+    const position = bucketAt(entries[at] as number, nextBits) & last;
+    const part = parts[position] as Uint32Array;
+    const to = lengths[position] as number;
     for (let i = 0; i < WORDS_PER_HASH_ENTRY; i++) part[to + i] = entries[at + i] as number;
-    lengths[place] = to + WORDS_PER_HASH_ENTRY;
+    lengths[position] = to + WORDS_PER_HASH_ENTRY;
   }
   return parts;
 }
 
 function readLayout(view: ReadView): Layout {
-  const bytes = view.get(hashLayoutKey);
+  const bytes = view.get(hashIndexLayoutKey);
   if (bytes === undefined) return emptyLayout;
   const [bits = 0, nextBits = 0, done = 0, until = 0, count = 0] = readUint32Array(bytes);
   return { bits, nextBits, done, until, count };

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HashTable } from "./hash-table.ts";
+import { SeriesHashTable } from "./hash-table.ts";
 
 /** Many series share few hashes, so that colliding entries occupy consecutive slots. */
 function entry(seriesId: number): { hash: number; measurementId: number; seriesId: number } {
   return { hash: (seriesId % 500) * 7, measurementId: seriesId % 2, seriesId };
 }
 
-function check(table: HashTable, from: number, to: number): void {
+function check(table: SeriesHashTable, from: number, to: number): void {
   for (let id = 1; id < to + 50; id++) {
     const { hash, measurementId } = entry(id);
     const found = table.find(hash, measurementId, (seriesId) => seriesId === id);
@@ -16,8 +16,8 @@ function check(table: HashTable, from: number, to: number): void {
   assert.equal(table.count, to - from);
 }
 
-test("HashTable finds its entries after the newest or oldest ones are removed", () => {
-  const table = new HashTable();
+test("SeriesHashTable finds its entries after the newest or oldest ones are removed", () => {
+  const table = new SeriesHashTable();
   for (let id = 1; id < 3000; id++) table.add(entry(id));
   check(table, 1, 3000);
   table.truncate(2000);

@@ -21,7 +21,7 @@ export interface HashedSeries {
 /** Returns whether a series with a matching hash is really the series being looked up. */
 export type SeriesMatcher = (seriesId: number) => boolean;
 
-export class HashTable {
+export class SeriesHashTable {
   #entries = new Uint32Array(FIRST_ENTRIES * WORDS_PER_HASH_ENTRY);
   /** Each slot holds an entry's index plus 1, or 0 if it is free. */
   #slots = new Int32Array(FIRST_ENTRIES * SLOTS_EACH);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { tagKeyIfTruncated, encodeTagKeyPart, readTagKeyPart } from "./index-rows.ts";
+import { overlongTagKeyOrEmpty, encodeTagKeyPart, readTagKeyPart } from "./index-rows.ts";
 
 test("readTagKeyPart reverses encodeTagKeyPart, and reports truncated parts", () => {
   for (const binary of ["", "host", "a\0b", "\0\0", "x".repeat(798)]) {
     const part = encodeTagKeyPart(binary);
     assert.deepEqual(readTagKeyPart(`..${part}rest`, 2), { bytes: binary, next: 2 + part.length });
-    assert.equal(tagKeyIfTruncated(binary), "");
+    assert.equal(overlongTagKeyOrEmpty(binary), "");
   }
   for (const binary of ["x".repeat(799), "\0".repeat(500), `${"x".repeat(798)}\0\0`]) {
     const part = encodeTagKeyPart(binary);
@@ -15,6 +15,6 @@ test("readTagKeyPart reverses encodeTagKeyPart, and reports truncated parts", ()
       bytes: undefined,
       next: 2 + part.length,
     });
-    assert.equal(tagKeyIfTruncated(binary), binary);
+    assert.equal(overlongTagKeyOrEmpty(binary), binary);
   }
 });

@@ -37,14 +37,14 @@ export const indexPrefix: Key = "Si";
 /** The maximum length of an escaped tag key that is stored in a row key without truncation. */
 const PART_BYTES_MAX = 800;
 
-export const countersKey: Key = indexPrefix + encodeKeyU8(0);
+export const indexCountersKey: Key = indexPrefix + encodeKeyU8(0);
 const bucketPrefix = indexPrefix + encodeKeyU8(1);
 const tagsPrefix = indexPrefix + encodeKeyU8(2);
 const segmentPrefix = indexPrefix + encodeKeyU8(3);
 const segmentBlockPrefix = indexPrefix + encodeKeyU8(4);
 export const seriesCountPrefix: Key = indexPrefix + encodeKeyU8(5);
-export const newHashesPrefix: Key = indexPrefix + encodeKeyU8(6);
-export const hashLayoutKey: Key = indexPrefix + encodeKeyU8(7);
+export const unmergedHashesPrefix: Key = indexPrefix + encodeKeyU8(6);
+export const hashIndexLayoutKey: Key = indexPrefix + encodeKeyU8(7);
 const tombstonePrefix = indexPrefix + encodeKeyU8(8);
 export const renamedTagsPrefix: Key = indexPrefix + encodeKeyU8(9);
 
@@ -52,8 +52,8 @@ export function hashBucketKey(lowestHash: number): Key {
   return joinKey(bucketPrefix, encodeKeyU32(lowestHash));
 }
 
-export function newHashesKey(sequence: number): Key {
-  return newHashesPrefix + encodeKeyU32(sequence);
+export function unmergedHashesKey(sequence: number): Key {
+  return unmergedHashesPrefix + encodeKeyU32(sequence);
 }
 
 /** Returns the key of the tag block that starts with the given series. */
@@ -94,14 +94,14 @@ export function renamedTagsKey(measurementId: number): Key {
 }
 
 /** Returns the key prefixes of a measurement's rows, one for each kind of row. */
-export function measurementPrefixes(measurementId: number): readonly Key[] {
+export function measurementIndexPrefixes(measurementId: number): readonly Key[] {
   const lists = [tagsPrefix, segmentPrefix, segmentBlockPrefix, tombstonePrefix];
   const kinds = [...lists, seriesCountPrefix, renamedTagsPrefix];
   return kinds.map((kind) => kind + encodeKeyU32(measurementId));
 }
 
 /** Returns the exclusive upper bound of the keys that start with `prefix`. */
-export function prefixEnd(prefix: Key): Key {
+export function prefixUpperBound(prefix: Key): Key {
   return keyAfterPrefix(prefix) as Key;
 }
 
@@ -116,7 +116,7 @@ export function encodeTagKeyPart(binary: string): Key {
 }
 
 /** Returns the tag key if encodeTagKeyPart() would truncate it, and "" otherwise. */
-export function tagKeyIfTruncated(binary: string): string {
+export function overlongTagKeyOrEmpty(binary: string): string {
   const isCut =
     binary.length * 2 > PART_BYTES_MAX && encodeKeyBytes(binary).length > PART_BYTES_MAX;
   return isCut ? binary : "";

@@ -6,7 +6,7 @@ import { NewSeriesBuffer } from "./new-series.ts";
 import type { SeriesToCreate } from "./new-series.ts";
 import type { Tag } from "./series-tags.ts";
 import { StoredTagReader } from "./stored-tags.ts";
-import { idsWithValue, readTagSegments } from "./tag-segment.ts";
+import { seriesIdsWithTagValue, readTagSegments } from "./tag-segment.ts";
 
 function unknown(measurementId: number, ...tags: Tag[]): SeriesToCreate {
   return { measurementId, tags, hash: 0 };
@@ -34,7 +34,7 @@ test("NewSeriesBuffer writes tags, and segments for each tag of each measurement
   });
   const idsOf = (measurementId: number, key: string, value: string): number[] => {
     const segments = readTagSegments(shard.tip, tagSegmentsPrefix(measurementId, key));
-    return idsWithValue(shard.tip, segments, value).flatMap((ids) => [...ids]);
+    return seriesIdsWithTagValue(shard.tip, segments, value).flatMap((ids) => [...ids]);
   };
   assert.equal(prefixes.length, 8);
   assert.deepEqual(idsOf(1, "", ""), [1, 2, 3]);

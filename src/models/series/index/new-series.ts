@@ -6,10 +6,10 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { IndexByteWriter } from "../columns/index-bytes.ts";
-import { tagKeyIfTruncated, tagSegmentsPrefix, tagBlockKey } from "./index-rows.ts";
+import { overlongTagKeyOrEmpty, tagSegmentsPrefix, tagBlockKey } from "./index-rows.ts";
 import type { Tag } from "./series-tags.ts";
-import { readSeriesId } from "./stored-tags.ts";
-import { BLOCK_SERIES_MAX, readTagBlock, writeTagBlock } from "./tag-block.ts";
+import { firstSeriesIdFromBlockKey } from "./stored-tags.ts";
+import { SERIES_PER_TAG_BLOCK_MAX, readTagBlock, writeTagBlock } from "./tag-block.ts";
 import type { TaggedSeries } from "./tag-block.ts";
 import { TagSegmentWriter } from "./tag-segment.ts";
 
@@ -67,7 +67,7 @@ export class NewSeriesBuffer {
         const prefix = tagSegmentsPrefix(measurementId, key);
         writeSegment(
           tx,
-          new TagSegmentWriter(prefix + encodeKeyU32(segments.number), tagKeyIfTruncated(key)),
+          new TagSegmentWriter(prefix + encodeKeyU32(segments.number), overlongTagKeyOrEmpty(key)),
           values,
         );
         segments.onSegment(prefix);
@@ -84,9 +84,9 @@ export class NewSeriesBuffer {
 
   #writeTags(tx: Transaction, measurementId: number, series: readonly TaggedSeries[]): void {
     const writer = this.#writer;
-    for (let place = 0; place < series.length;) {
-      const key = tagBlockKey(measurementId, (series[place] as TaggedSeries).id);
-      place = writeTagBlock(writer, series, place);
+    for (let index = 0; index < series.length;) {
+      const key = tagBlockKey(measurementId, (series[index] as TaggedSeries).id);
+      index = writeTagBlock(writer, series, index);
       tx.put(key, writer.written());
     }
   }
@@ -101,13 +101,13 @@ function withLastBlock(
   measurementId: number,
   series: readonly TaggedSeries[],
 ): readonly TaggedSeries[] {
-  const room = BLOCK_SERIES_MAX - series.length;
+  const remainingCapacity = SERIES_PER_TAG_BLOCK_MAX - series.length;
   const firstId = series[0]?.id ?? 0;
-  if (room <= 0) return series;
+  if (remainingCapacity <= 0) return series;
   const start = tagBlockKey(measurementId, 0);
   const [row] = tx.range(start, tagBlockKey(measurementId, firstId), { reverse: true, limit: 1 });
-  const last = row === undefined ? [] : readTagBlock(readSeriesId(row[0]), row[1]);
-  return last.length > room ? series : [...last, ...series];
+  const last = row === undefined ? [] : readTagBlock(firstSeriesIdFromBlockKey(row[0]), row[1]);
+  return last.length > remainingCapacity ? series : [...last, ...series];
 }
 
 /** The ids of the series with a tag value. A single id, which is common, needs no array. */
@@ -121,11 +121,11 @@ function valuesOf(series: readonly TaggedSeries[]): ReadonlyMap<string, Readonly
   // Cache the id list for each tag position, since consecutive series often share tags.
   const lists: (number[] | undefined)[] = [];
   for (const { id, tags } of series) {
-    for (let place = 0; place < tags.length; place++) {
-      const tag = tags[place] as Tag;
-      const list = lists[place];
-      if (list !== undefined && isSameTag(last[place], tag)) list.push(id);
-      else lists[place] = addTo(byKey, tag, id);
+    for (let index = 0; index < tags.length; index++) {
+      const tag = tags[index] as Tag;
+      const list = lists[index];
+      if (list !== undefined && isSameTag(last[index], tag)) list.push(id);
+      else lists[index] = addTo(byKey, tag, id);
     }
     last = tags;
   }

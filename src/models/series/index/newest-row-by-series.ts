@@ -3,7 +3,7 @@
  * bytes per slot, at most two thirds full), so it allocates no object per series.
  */
 
-import { distinctIds } from "./series-ids.ts";
+import { sortAndDeduplicateIds } from "./series-ids.ts";
 
 /** The row number of a series that has no row. */
 export const NO_ROW = -1;
@@ -52,7 +52,7 @@ export class NewestRowBySeries {
     for (let slot = 0; slot < this.#ids.length; slot++) {
       if ((this.#rows[slot] as number) > 0) ids[count++] = this.#ids[slot] as number;
     }
-    return distinctIds(ids.subarray(0, count));
+    return sortAndDeduplicateIds(ids.subarray(0, count));
   }
 
   #slotOf(seriesId: number): number {
@@ -69,9 +69,9 @@ export class NewestRowBySeries {
     this.#rows = new Int32Array(ids.length * 2).fill(NO_ROW);
     for (let slot = 0; slot < ids.length; slot++) {
       if (rows[slot] === NO_ROW) continue;
-      const place = this.#slotOf(ids[slot] as number);
-      this.#ids[place] = ids[slot] as number;
-      this.#rows[place] = rows[slot] as number;
+      const newSlot = this.#slotOf(ids[slot] as number);
+      this.#ids[newSlot] = ids[slot] as number;
+      this.#rows[newSlot] = rows[slot] as number;
     }
   }
 }

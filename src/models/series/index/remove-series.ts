@@ -5,13 +5,13 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { putSeriesTombstones } from "./series-tombstones.ts";
-import type { HashIndex } from "./hash-index.ts";
+import type { SeriesHashIndex } from "./hash-index.ts";
 import { IndexByteWriter } from "../columns/index-bytes.ts";
 import { tagBlockKey } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { hasId, lowerBoundOfId } from "./series-ids.ts";
 import { TagsHasher } from "./series-tags.ts";
-import { readSeriesId } from "./stored-tags.ts";
+import { firstSeriesIdFromBlockKey } from "./stored-tags.ts";
 import { readTagBlock, writeTagBlock } from "./tag-block.ts";
 import type { TaggedSeries } from "./tag-block.ts";
 
@@ -23,7 +23,7 @@ const SPAN_EACH = 1024;
 export interface SeriesToRemove {
   readonly measurementId: number;
   readonly ids: SeriesIds;
-  readonly hashes: HashIndex;
+  readonly hashes: SeriesHashIndex;
 }
 
 /** Removes the given series, ignoring unknown ids, and returns the number removed. */
@@ -31,14 +31,14 @@ export function removeSeriesRows(
   tx: Transaction,
   { measurementId, ids, hashes }: SeriesToRemove,
 ): number {
-  const gone: number[] = [];
+  const removedIds: number[] = [];
   const hasher = new TagsHasher();
   removeTags(tx, { measurementId, ids }, ({ id, tags }) => {
     hashes.remove({ hash: hasher.hash(measurementId, tags), measurementId, seriesId: id });
-    gone.push(id);
+    removedIds.push(id);
   });
-  if (gone.length > 0) putSeriesTombstones(tx, measurementId, Uint32Array.from(gone));
-  return gone.length;
+  if (removedIds.length > 0) putSeriesTombstones(tx, measurementId, Uint32Array.from(removedIds));
+  return removedIds.length;
 }
 
 /** Removes the tags of the given series, and calls `note` for each series that existed. */
@@ -52,9 +52,9 @@ function removeTags(
     for (const each of series) if (hasId(ids, each.id)) note(each);
     const after = series.filter(({ id }) => !hasId(ids, id));
     tx.delete(key);
-    for (let place = 0; place < after.length;) {
-      const next = tagBlockKey(measurementId, (after[place] as TaggedSeries).id);
-      place = writeTagBlock(writer, after, place);
+    for (let index = 0; index < after.length;) {
+      const next = tagBlockKey(measurementId, (after[index] as TaggedSeries).id);
+      index = writeTagBlock(writer, after, index);
       tx.put(next, writer.written());
     }
   }
@@ -82,7 +82,7 @@ function* blocksWith(
     const limit = isDense ? Number.POSITIVE_INFINITY : 1;
     let next = at + 1;
     for (const [key, bytes] of tx.range(start, tagBlockKey(measurementId, last + 1), { limit })) {
-      const series = readTagBlock(readSeriesId(key), bytes);
+      const series = readTagBlock(firstSeriesIdFromBlockKey(key), bytes);
       const from = lowerBoundOfId(ids, series[0]?.id ?? 0);
       next = Math.max(next, lowerBoundOfId(ids, (series.at(-1)?.id ?? 0) + 1));
       if (from < next && (ids[from] ?? 0) <= (series.at(-1)?.id ?? 0)) yield { key, series };

@@ -10,8 +10,8 @@
 import { readKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
-import { prefixEnd, renamedTagsKey, renamedTagsPrefix } from "./index-rows.ts";
+import { encodeJsonBytes, decodeJsonBytes } from "../catalog/catalog-rows.ts";
+import { prefixUpperBound, renamedTagsKey, renamedTagsPrefix } from "./index-rows.ts";
 import { sortedTags } from "./series-tags.ts";
 import type { Tag } from "./series-tags.ts";
 
@@ -22,14 +22,17 @@ interface Names {
 }
 
 /** Translates between visible and stored tag names. All names are binary strings. */
-export class RenamedTags {
+export class TagRenameMap {
   /** The mappings, keyed by measurement id. */
   readonly #names = new Map<number, Names>();
 
   rebuild(view: ReadView): void {
     this.#names.clear();
-    for (const [key, bytes] of view.range(renamedTagsPrefix, prefixEnd(renamedTagsPrefix))) {
-      this.#names.set(readKeyU32(key, renamedTagsPrefix.length), namesOf(readJson<Tag[]>(bytes)));
+    for (const [key, bytes] of view.range(renamedTagsPrefix, prefixUpperBound(renamedTagsPrefix))) {
+      this.#names.set(
+        readKeyU32(key, renamedTagsPrefix.length),
+        namesOf(decodeJsonBytes<Tag[]>(bytes)),
+      );
     }
   }
 
@@ -60,7 +63,7 @@ export class RenamedTags {
     stored.set(from, this.storedName(measurementId, to));
     const pairs = [...stored].filter(([name, as]) => name !== as);
     if (pairs.length === 0) tx.delete(renamedTagsKey(measurementId));
-    else tx.put(renamedTagsKey(measurementId), jsonBytes(pairs));
+    else tx.put(renamedTagsKey(measurementId), encodeJsonBytes(pairs));
     this.#names.set(measurementId, namesOf(pairs));
     tx.onUndone(() => this.#restore(measurementId, before));
   }

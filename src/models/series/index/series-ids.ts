@@ -22,7 +22,7 @@ export function lowerBoundOfId(ids: SeriesIds, id: number, low = 0): number {
 }
 
 /** Returns the ids in ascending order. An array that is already sorted is not copied. */
-export function ascendingIds(ids: Iterable<number>): SeriesIds {
+export function toSortedSeriesIds(ids: Iterable<number>): SeriesIds {
   const all = ids instanceof Uint32Array ? ids : Uint32Array.from(ids);
   for (let i = 1; i < all.length; i++) {
     if ((all[i] as number) < (all[i - 1] as number)) return all.slice().sort();
@@ -82,7 +82,7 @@ function sortWithBitmap(ids: SeriesIds): SeriesIds {
   }
   if (max - min > ids.length * SPARSE_MAX) {
     ids.sort();
-    return ids.filter((id, place) => place === 0 || id !== ids[place - 1]);
+    return ids.filter((id, index) => index === 0 || id !== ids[index - 1]);
   }
   const bits = new Uint32Array(((max - min) >>> 5) + 1);
   for (let i = 0; i < ids.length; i++) {
@@ -115,12 +115,12 @@ export function unionIds(sets: readonly SeriesIds[]): SeriesIds {
     end += set.length;
   }
   if (isAscending) return all;
-  return distinctIds(all);
+  return sortAndDeduplicateIds(all);
 }
 
 /** Sorts and deduplicates ids. The argument may be overwritten. */
-export function distinctIds(ids: SeriesIds): SeriesIds {
+export function sortAndDeduplicateIds(ids: SeriesIds): SeriesIds {
   if (ids.length >= BITS_FROM) return sortWithBitmap(ids);
   ids.sort();
-  return ids.filter((id, place) => place === 0 || id !== ids[place - 1]);
+  return ids.filter((id, index) => index === 0 || id !== ids[index - 1]);
 }

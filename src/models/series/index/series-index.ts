@@ -22,20 +22,20 @@ import {
   readSeriesCounts,
   readSeriesTombstones,
 } from "./series-tombstones.ts";
-import type { SeriesCounts } from "./series-tombstones.ts";
-import { HashIndex } from "./hash-index.ts";
+import type { LiveAndDeletedSeriesCounts } from "./series-tombstones.ts";
+import { SeriesHashIndex } from "./hash-index.ts";
 import {
-  countersKey,
+  indexCountersKey,
   seriesCountPrefix,
-  measurementPrefixes,
-  prefixEnd,
+  measurementIndexPrefixes,
+  prefixUpperBound,
   tagSegmentsPrefix,
 } from "./index-rows.ts";
 import { TagValueCursor } from "./tag-value-cursor.ts";
 import type { SeriesToCreate } from "./new-series.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
-import { RenamedTags } from "./renamed-tags.ts";
+import { TagRenameMap } from "./renamed-tags.ts";
 import { seriesError } from "../catalog/series-error.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { subtractIds, unionIds } from "./series-ids.ts";
@@ -49,10 +49,10 @@ import {
 } from "./series-tags.ts";
 import { StoredTagReader } from "./stored-tags.ts";
 import { TagSegmentMerger } from "./tag-segment-merger.ts";
-import { idsWithValue, readTagSegments, tagsWithSegments } from "./tag-segment.ts";
+import { seriesIdsWithTagValue, readTagSegments, listIndexedTagKeys } from "./tag-segment.ts";
 
 /** A value of a tag, and the series that have it. */
-export interface TagValue {
+export interface TagValueWithSeries {
   readonly value: string;
   /** Returns the series ids. It must be called before the iterator advances. */
   readonly series: () => SeriesIds;
@@ -92,21 +92,21 @@ export interface SeriesIndexOptions {
 }
 
 export class SeriesIndex implements DerivedState {
-  readonly #counts = new Map<number, SeriesCounts>();
+  readonly #counts = new Map<number, LiveAndDeletedSeriesCounts>();
   readonly #new = new NewSeriesBuffer();
   readonly #stored = new StoredTagReader();
-  readonly #renamed = new RenamedTags();
+  readonly #renamed = new TagRenameMap();
   readonly #hasher = new TagsHasher();
-  readonly #hashes: HashIndex;
+  readonly #hashes: SeriesHashIndex;
   readonly #merger = new TagSegmentMerger({
     nextSegment: (tx) => this.#nextSegmentOf(tx),
     onPurged: (tx, measurementId, series) => this.#purged(tx, measurementId, series),
   });
   readonly #runWork: BackgroundWorkRunner | undefined;
-  readonly #goneMin: number;
+  readonly #tombstonesMin: number;
   #isWorking = false;
   /** The series counts from before the current operation, which are restored if it is undone. */
-  #before: Map<number, SeriesCounts | undefined> | undefined;
+  #before: Map<number, LiveAndDeletedSeriesCounts | undefined> | undefined;
   /**
    * A sample series for each measurement and tag key. Caching only the fact that the tag exists
    * would be wrong for older or newer views, whereas a sample can be checked in any view.
@@ -121,9 +121,9 @@ export class SeriesIndex implements DerivedState {
   constructor(view: ReadView, options: SeriesIndexOptions = {}) {
     const { runWork, hashesMin, goneMin = PURGE_TOMBSTONES_MIN } = options;
     const isAlive = (measurementId: number): boolean => this.#counts.has(measurementId);
-    this.#hashes = new HashIndex({ isAlive, mergeMin: hashesMin });
+    this.#hashes = new SeriesHashIndex({ isAlive, mergeMin: hashesMin });
     this.#runWork = runWork;
-    this.#goneMin = goneMin;
+    this.#tombstonesMin = goneMin;
     this.rebuild(view);
   }
 
@@ -176,7 +176,7 @@ export class SeriesIndex implements DerivedState {
   /** Returns the tag keys of a measurement in byte order. */
   tagKeys(view: ReadView, measurementId: number): string[] {
     const keys: Tag[] = [];
-    for (const { key } of tagsWithSegments(view, measurementId)) {
+    for (const { key } of listIndexedTagKeys(view, measurementId)) {
       // Check that a series still has the tag, because all that had it may have been deleted.
       const isThere = key !== "" && this.#hasTag(view, measurementId, key);
       if (isThere) keys.push([key, ""]);
@@ -213,7 +213,7 @@ export class SeriesIndex implements DerivedState {
   }
 
   /** Yields the values of a tag as ordinary strings, in byte order. */
-  *tagValues(view: ReadView, measurementId: number, key: string): Iterable<TagValue> {
+  *tagValues(view: ReadView, measurementId: number, key: string): Iterable<TagValueWithSeries> {
     const values = this.valuesOf(view, measurementId, key);
     const series = (): SeriesIds => values.ids;
     while (values.next()) yield { value: fromBinaryString(values.value), series };
@@ -316,8 +316,8 @@ export class SeriesIndex implements DerivedState {
   /** Removes all index data of a measurement. */
   removeMeasurement(tx: Transaction, measurementId: number): void {
     this.#invalidateCachedIds(tx);
-    for (const prefix of measurementPrefixes(measurementId)) {
-      tx.deleteRange(prefix, prefixEnd(prefix));
+    for (const prefix of measurementIndexPrefixes(measurementId)) {
+      tx.deleteRange(prefix, prefixUpperBound(prefix));
     }
     this.#renamed.forget(tx, measurementId);
     const counts = this.#counts.get(measurementId);
@@ -331,8 +331,8 @@ export class SeriesIndex implements DerivedState {
     this.#forgetIds();
     this.#merger.clear();
     this.#counts.clear();
-    [this.#nextId, this.#nextSegment] = readCounters(view.get(countersKey));
-    for (const [key, value] of view.range(seriesCountPrefix, prefixEnd(seriesCountPrefix))) {
+    [this.#nextId, this.#nextSegment] = readCounters(view.get(indexCountersKey));
+    for (const [key, value] of view.range(seriesCountPrefix, prefixUpperBound(seriesCountPrefix))) {
       this.#counts.set(readKeyU32(key, seriesCountPrefix.length), readSeriesCounts(value));
     }
     this.#hashes.rebuild(view);
@@ -340,7 +340,7 @@ export class SeriesIndex implements DerivedState {
   }
 
   #idsOf(view: ReadView, measurementId: number, { key, value }: TagKeyValue): SeriesIds {
-    const sets = idsWithValue(
+    const sets = seriesIdsWithTagValue(
       view,
       readTagSegments(view, tagSegmentsPrefix(measurementId, key)),
       value,
@@ -348,7 +348,7 @@ export class SeriesIndex implements DerivedState {
     return subtractIds(unionIds(sets), readSeriesTombstones(view, measurementId).ids);
   }
 
-  #countsOf(measurementId: number): SeriesCounts {
+  #countsOf(measurementId: number): LiveAndDeletedSeriesCounts {
     return this.#counts.get(measurementId) ?? zeroSeriesCounts;
   }
 
@@ -357,7 +357,7 @@ export class SeriesIndex implements DerivedState {
     this.#version++;
     if (this.#before !== undefined) return;
     const nextId = this.#nextId;
-    const before = (this.#before = new Map<number, SeriesCounts | undefined>());
+    const before = (this.#before = new Map<number, LiveAndDeletedSeriesCounts | undefined>());
     this.#hashes.begin(tx);
     tx.onUndone(() => {
       this.#nextId = nextId;
@@ -370,7 +370,7 @@ export class SeriesIndex implements DerivedState {
     });
   }
 
-  #setCounts(measurementId: number, counts: SeriesCounts): void {
+  #setCounts(measurementId: number, counts: LiveAndDeletedSeriesCounts): void {
     if (this.#before?.has(measurementId) === false) {
       this.#before.set(measurementId, this.#counts.get(measurementId));
     }
@@ -385,14 +385,14 @@ export class SeriesIndex implements DerivedState {
       if (counts === undefined) continue;
       putSeriesCounts(tx, id, counts);
       const { count, gone } = counts;
-      if (gone >= this.#goneMin && gone >= count / PURGE_DIVISOR) this.#merger.purge(id);
+      if (gone >= this.#tombstonesMin && gone >= count / PURGE_DIVISOR) this.#merger.purge(id);
     }
     this.#before = undefined;
     this.#scheduleWork();
   }
 
   #putCounters(tx: Transaction): void {
-    const bytes = tx.reserve(countersKey, 8);
+    const bytes = tx.reserve(indexCountersKey, 8);
     bytes.writeUInt32LE(this.#nextId, 0);
     bytes.writeUInt32LE(this.#nextSegment, 4);
   }
@@ -415,7 +415,7 @@ export class SeriesIndex implements DerivedState {
   resumeWork(view: ReadView): void {
     for (const [id, { count }] of this.#counts) {
       if (count < RESUMED_MIN) continue;
-      for (const { prefix } of tagsWithSegments(view, id)) this.#merger.consider(prefix);
+      for (const { prefix } of listIndexedTagKeys(view, id)) this.#merger.consider(prefix);
     }
     this.#scheduleWork();
   }

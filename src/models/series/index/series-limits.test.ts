@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { Catalog } from "../catalog/catalog.ts";
 import { SeriesIndex } from "./series-index.ts";
-import { SeriesLimits } from "./series-limits.ts";
+import { CardinalityLimiter } from "./series-limits.ts";
 import type { CardinalityLimits } from "./series-limits.ts";
 import type { Tag } from "./series-tags.ts";
 
@@ -11,7 +11,7 @@ async function openLimits(max: CardinalityLimits): Promise<(...tags: Tag[]) => s
   const { shard } = await openTestShard();
   const catalog = new Catalog(shard.tip);
   const index = new SeriesIndex(shard.tip);
-  const limits = new SeriesLimits({ catalog, index, max });
+  const limits = new CardinalityLimiter({ catalog, index, max });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   return (...tags) =>
     shard.run((tx) => {
@@ -26,7 +26,7 @@ async function openLimits(max: CardinalityLimits): Promise<(...tags: Tag[]) => s
     });
 }
 
-test("SeriesLimits rejects a tag value over the limit as InfluxDB 1.x does", async () => {
+test("CardinalityLimiter rejects a tag value over the limit as InfluxDB 1.x does", async () => {
   const make = await openLimits({ series: 0, valuesPerTag: 2 });
   assert.equal(make(["a", "1"]), "made");
   assert.equal(make(["a", "2"], ["b", "1"]), "made");
@@ -36,7 +36,7 @@ test("SeriesLimits rejects a tag value over the limit as InfluxDB 1.x does", asy
   assert.equal(make(["a", "1"]), "known");
 });
 
-test("SeriesLimits rejects a series over the limit", async () => {
+test("CardinalityLimiter rejects a series over the limit", async () => {
   const make = await openLimits({ series: 1, valuesPerTag: 0 });
   assert.equal(make(["a", "1"]), "made");
   assert.equal(make(["a", "2"]), "max-series-per-database limit exceeded: (1)");

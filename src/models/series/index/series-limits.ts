@@ -33,7 +33,7 @@ interface LimitScope {
   readonly measurement: Measurement;
 }
 
-export class SeriesLimits {
+export class CardinalityLimiter {
   /** The per-database quota, which applies in addition to the global limits. */
   quota: SeriesQuota | undefined;
   readonly #catalog: Catalog;
@@ -63,12 +63,12 @@ export class SeriesLimits {
    * Returns the InfluxDB 1.x error message if the series exceeds a limit. Otherwise counts the
    * series and returns undefined.
    */
-  refusal(place: LimitScope, series: SeriesToCreate): string | undefined {
-    const { database } = place;
+  refusal(scope: LimitScope, series: SeriesToCreate): string | undefined {
+    const { database } = scope;
     const count = this.#seriesIn(database);
     const max = Math.min(this.#max.series || Infinity, this.quota?.seriesMax(database) ?? Infinity);
     if (count >= max) return `max-series-per-database limit exceeded: (${max})`;
-    const refusal = this.#max.valuesPerTag > 0 ? this.#valuesRefusal(place, series) : undefined;
+    const refusal = this.#max.valuesPerTag > 0 ? this.#valuesRefusal(scope, series) : undefined;
     if (refusal === undefined) this.#series.set(database.id, count + 1);
     return refusal;
   }

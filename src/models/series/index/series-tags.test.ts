@@ -4,7 +4,7 @@ import fc from "fast-check";
 import {
   toBinaryString,
   isSameTags,
-  SeriesKeyWriter,
+  SeriesKeyFormatter,
   sortedTags,
   TagsHasher,
   fromBinaryString,
@@ -34,8 +34,8 @@ test("tags compare and hash equally regardless of their input order", () => {
   );
 });
 
-test("SeriesKeyWriter writes series keys as 1.x does", () => {
-  const writer = new SeriesKeyWriter("a b,c=d");
+test("SeriesKeyFormatter writes series keys as 1.x does", () => {
+  const writer = new SeriesKeyFormatter("a b,c=d");
   const tag: Tag = ["k,=", "v w"];
   assert.equal(writer.write([tag]), "a\\ b\\,c=d,k\\,\\==v\\ w");
   assert.equal(writer.write([tag, ["x", "y"]]), "a\\ b\\,c=d,k\\,\\==v\\ w,x=y");

@@ -29,7 +29,7 @@ export function isSameTags(a: readonly Tag[], b: readonly Tag[]): boolean {
 }
 
 /** Applies a tag value rename, given in ordinary strings, to binary-string tags. */
-export function withRenamedValue(tags: readonly Tag[], names: TagValueRename): readonly Tag[] {
+export function applyTagValueRename(tags: readonly Tag[], names: TagValueRename): readonly Tag[] {
   const key = toBinaryString(names.tag);
   const from = toBinaryString(names.from);
   return tags.flatMap((tag): Tag[] => {
@@ -57,7 +57,7 @@ function isAscii(binary: string): boolean {
  * Formats the series keys of one measurement as InfluxDB 1.x does. It reuses the text of tags that
  * are the same objects as in the previous key.
  */
-export class SeriesKeyWriter {
+export class SeriesKeyFormatter {
   readonly #name: string;
   readonly #tags: Tag[] = [];
   readonly #parts: string[] = [];
@@ -69,13 +69,13 @@ export class SeriesKeyWriter {
   /** Returns a series key. The tags and the key are binary strings, so keys sort in byte order. */
   write(tags: readonly Tag[]): string {
     let text = this.#name;
-    for (let place = 0; place < tags.length; place++) {
-      const tag = tags[place] as Tag;
-      if (tag !== this.#tags[place]) {
-        this.#tags[place] = tag;
-        this.#parts[place] = `,${escapeTag(tag[0])}=${escapeTag(tag[1])}`;
+    for (let index = 0; index < tags.length; index++) {
+      const tag = tags[index] as Tag;
+      if (tag !== this.#tags[index]) {
+        this.#tags[index] = tag;
+        this.#parts[index] = `,${escapeTag(tag[0])}=${escapeTag(tag[1])}`;
       }
-      text += this.#parts[place] as string;
+      text += this.#parts[index] as string;
     }
     return text;
   }
@@ -105,12 +105,12 @@ export class TagsHasher {
   hash(measurementId: number, tags: readonly Tag[]): number {
     const before = this.#tags;
     let hash = Math.imul(measurementId ^ BASIS, 0x85ebca6b);
-    for (let place = 0; place < tags.length; place++) {
-      const tag = tags[place] as Tag;
-      if (tag !== before[place]) {
-        this.#hashes[place] = mixBits(hashText(hashText(BASIS, tag[0]), tag[1]));
+    for (let index = 0; index < tags.length; index++) {
+      const tag = tags[index] as Tag;
+      if (tag !== before[index]) {
+        this.#hashes[index] = mixBits(hashText(hashText(BASIS, tag[0]), tag[1]));
       }
-      hash = Math.imul(hash ^ (this.#hashes[place] as number), PRIME) ^ (hash >>> 15);
+      hash = Math.imul(hash ^ (this.#hashes[index] as number), PRIME) ^ (hash >>> 15);
     }
     this.#tags = tags;
     return mixBits(hash);

@@ -8,29 +8,29 @@ import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { IndexByteReader, IndexByteWriter } from "../columns/index-bytes.ts";
-import { seriesCountKey, measurementTombstonesPrefix, prefixEnd } from "./index-rows.ts";
+import { seriesCountKey, measurementTombstonesPrefix, prefixUpperBound } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { emptySeriesIds, unionIds } from "./series-ids.ts";
 
 /** The numbers of live series (`count`) and tombstones (`gone`) of a measurement. */
-export interface SeriesCounts {
+export interface LiveAndDeletedSeriesCounts {
   readonly count: number;
   readonly gone: number;
 }
 
-export const zeroSeriesCounts: SeriesCounts = { count: 0, gone: 0 };
+export const zeroSeriesCounts: LiveAndDeletedSeriesCounts = { count: 0, gone: 0 };
 
 export function putSeriesCounts(
   tx: Transaction,
   measurementId: number,
-  { count, gone }: SeriesCounts,
+  { count, gone }: LiveAndDeletedSeriesCounts,
 ): void {
   const bytes = tx.reserve(seriesCountKey(measurementId), 8);
   bytes.writeUInt32LE(count, 0);
   bytes.writeUInt32LE(gone, 4);
 }
 
-export function readSeriesCounts(value: Uint8Array | undefined): SeriesCounts {
+export function readSeriesCounts(value: Uint8Array | undefined): LiveAndDeletedSeriesCounts {
   if (value === undefined) return zeroSeriesCounts;
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return { count: bytes.readUInt32LE(0), gone: bytes.readUInt32LE(4) };
@@ -62,7 +62,7 @@ export function readSeriesTombstones(view: ReadView, measurementId: number): Ser
   const prefix = measurementTombstonesPrefix(measurementId);
   const sets: SeriesIds[] = [];
   const keys: Key[] = [];
-  for (const [key, bytes] of view.range(prefix, prefixEnd(prefix))) {
+  for (const [key, bytes] of view.range(prefix, prefixUpperBound(prefix))) {
     keys.push(key);
     sets.push(decodeIds(bytes));
   }

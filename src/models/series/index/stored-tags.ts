@@ -23,13 +23,13 @@ export class StoredTagReader {
    * valid only until the next call.
    */
   get(view: ReadView, measurementId: number, seriesId: number): readonly Tag[] | undefined {
-    const place = this.#position;
+    const position = this.#position;
     const isNear =
-      place !== undefined &&
-      place.measurementId === measurementId &&
-      place.block.id <= seriesId &&
-      place.view.deref() === view;
-    if (isNear && place.block.seek(seriesId)) return place.block.tags;
+      position !== undefined &&
+      position.measurementId === measurementId &&
+      position.block.id <= seriesId &&
+      position.view.deref() === view;
+    if (isNear && position.block.seek(seriesId)) return position.block.tags;
     const block = blockWith(view, measurementId, seriesId);
     if (block?.seek(seriesId) !== true) return undefined;
     this.#position = { view: new WeakRef(view), measurementId, block };
@@ -43,7 +43,7 @@ export class StoredTagReader {
     const start = tagBlockKey(measurementId, 0);
     const end = tagBlockKey(measurementId + 1, 0);
     for (const [key, bytes] of view.range(start, end)) {
-      const block = new TagBlockReader(readSeriesId(key), bytes);
+      const block = new TagBlockReader(firstSeriesIdFromBlockKey(key), bytes);
       while (block.next()) yield block.tags;
     }
   }
@@ -63,12 +63,12 @@ function blockWith(
   const start = tagBlockKey(measurementId, 0);
   const end = tagBlockKey(measurementId, seriesId + 1);
   for (const [key, bytes] of view.range(start, end, { reverse: true, limit: 1 })) {
-    return new TagBlockReader(readSeriesId(key), bytes);
+    return new TagBlockReader(firstSeriesIdFromBlockKey(key), bytes);
   }
   return undefined;
 }
 
 /** Extracts the id of the first series from the key of a tag block. */
-export function readSeriesId(key: string): number {
+export function firstSeriesIdFromBlockKey(key: string): number {
   return readKeyU32(key, key.length - 4);
 }

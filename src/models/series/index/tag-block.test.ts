@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { IndexByteWriter } from "../columns/index-bytes.ts";
 import type { Tag } from "./series-tags.ts";
-import { BLOCK_SERIES_MAX, readTagBlock, TagBlockReader, writeTagBlock } from "./tag-block.ts";
+import {
+  SERIES_PER_TAG_BLOCK_MAX,
+  readTagBlock,
+  TagBlockReader,
+  writeTagBlock,
+} from "./tag-block.ts";
 import type { TaggedSeries } from "./tag-block.ts";
 
 const tagSets: readonly (readonly Tag[])[] = [
@@ -36,7 +41,7 @@ test("readTagBlock reverses writeTagBlock, and blocks stay within their size lim
   for (let place = 0; place < series.length;) {
     const first = series[place]?.id ?? 0;
     const next = writeTagBlock(writer, series, place);
-    assert.ok(next - place <= BLOCK_SERIES_MAX);
+    assert.ok(next - place <= SERIES_PER_TAG_BLOCK_MAX);
     read.push(...readTagBlock(first, writer.written()));
     place = next;
   }

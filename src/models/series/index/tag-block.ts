@@ -14,7 +14,7 @@ import { IndexByteReader } from "../columns/index-bytes.ts";
 import type { Tag } from "./series-tags.ts";
 
 /** The maximum number of series in a block. A lookup decodes half of them on average. */
-export const BLOCK_SERIES_MAX = 64;
+export const SERIES_PER_TAG_BLOCK_MAX = 64;
 /** The size in bytes at which a block is considered full. */
 export const TAG_BLOCK_TARGET_BYTES = 8 * 1024;
 
@@ -33,19 +33,19 @@ export function writeTagBlock(
   start: number,
 ): number {
   writer.at = 0;
-  let place = start;
+  let index = start;
   let before = series[start]?.id ?? 0;
   let last = noTags;
-  const end = Math.min(series.length, start + BLOCK_SERIES_MAX);
-  while (place < end && writer.at < TAG_BLOCK_TARGET_BYTES) {
-    const { id, tags } = series[place++] as TaggedSeries;
+  const end = Math.min(series.length, start + SERIES_PER_TAG_BLOCK_MAX);
+  while (index < end && writer.at < TAG_BLOCK_TARGET_BYTES) {
+    const { id, tags } = series[index++] as TaggedSeries;
     writer.leb(id - before);
     writer.leb(tags.length);
     for (let i = 0; i < tags.length; i++) writeTag(writer, tags[i] as Tag, last[i]);
     before = id;
     last = tags;
   }
-  return place;
+  return index;
 }
 
 function writeTag(writer: IndexByteWriter, tag: Tag, before: Tag | undefined): void {
@@ -93,11 +93,11 @@ export class TagBlockReader {
     const count = reader.leb();
     const tags = this.#tags;
     tags.length = Math.min(tags.length, count);
-    for (let place = 0; place < count; place++) {
+    for (let index = 0; index < count; index++) {
       const change = reader.leb();
       if (change === 0) continue;
-      const key = change === 1 ? (tags[place] as Tag)[0] : reader.binary(reader.leb());
-      tags[place] = [key, reader.binary(reader.leb())];
+      const key = change === 1 ? (tags[index] as Tag)[0] : reader.binary(reader.leb());
+      tags[index] = [key, reader.binary(reader.leb())];
     }
     return true;
   }

@@ -13,19 +13,19 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { MergedCursors } from "../../segments/merged-cursors.ts";
-import { segmentsToMerge } from "../../segments/segments-to-merge.ts";
+import { selectSegmentsToMerge } from "../../segments/segments-to-merge.ts";
 import { readSeriesTombstones } from "./series-tombstones.ts";
 import type { SeriesTombstones } from "./series-tombstones.ts";
-import { readSegmentMeasurementId, prefixEnd } from "./index-rows.ts";
+import { readSegmentMeasurementId, prefixUpperBound } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { hasId } from "./series-ids.ts";
-import type { ValueBlockReader } from "./value-block.ts";
+import type { TagValueBlockReader } from "./value-block.ts";
 import {
-  mergedSegmentEntries,
+  openMergedSegmentCursor,
   readTagSegment,
   removeTagSegment,
   TagSegmentWriter,
-  tagsWithSegments,
+  listIndexedTagKeys,
 } from "./tag-segment.ts";
 import type { TagSegment, TagSegmentCursor } from "./tag-segment.ts";
 
@@ -109,7 +109,7 @@ export class TagSegmentMerger {
 
   #next(tx: Transaction): Merge | undefined {
     for (const prefix of this.#due) {
-      const segments = segmentsToMerge(
+      const segments = selectSegmentsToMerge(
         finishedSegments(tx, prefix),
         SEGMENTS_MERGED,
         ({ seriesCount }) => seriesCount,
@@ -122,7 +122,7 @@ export class TagSegmentMerger {
     for (const measurementId of this.#purges) {
       if (this.#purge !== undefined) break;
       this.#purges.delete(measurementId);
-      const prefixes = Array.from(tagsWithSegments(tx, measurementId), ({ prefix }) => prefix);
+      const prefixes = Array.from(listIndexedTagKeys(tx, measurementId), ({ prefix }) => prefix);
       this.#purge = { measurementId, gone: readSeriesTombstones(tx, measurementId), prefixes };
     }
     if (this.#purge === undefined) return undefined;
@@ -148,7 +148,7 @@ export class TagSegmentMerger {
 /** A merge of several segments that is in progress. */
 class Merge {
   readonly #segments: readonly TagSegment[];
-  readonly #gone: SeriesIds;
+  readonly #deletedIds: SeriesIds;
   readonly #entries: MergedCursors<TagSegmentCursor>;
   readonly #writer: TagSegmentWriter;
   #ids = new Uint32Array(16);
@@ -162,8 +162,8 @@ class Merge {
     },
   ) {
     this.#segments = parts.segments;
-    this.#gone = parts.gone;
-    this.#entries = mergedSegmentEntries(tx, parts.segments);
+    this.#deletedIds = parts.gone;
+    this.#entries = openMergedSegmentCursor(tx, parts.segments);
     this.#writer = new TagSegmentWriter(parts.key, parts.segments[0]?.name ?? "");
     this.#writer.begin(tx);
   }
@@ -186,20 +186,23 @@ class Merge {
     return false;
   }
 
-  #add(tx: Transaction, entry: ValueBlockReader): void {
+  #add(tx: Transaction, entry: TagValueBlockReader): void {
     const { count, value } = entry;
     if (count > this.#ids.length) this.#ids = new Uint32Array(count);
     entry.copyIds(this.#ids, 0);
     for (let i = 0; i < count; i++) {
       const id = this.#ids[i] as number;
-      if (this.#gone.length === 0 || !hasId(this.#gone, id)) this.#writer.add(tx, value, id);
+      if (this.#deletedIds.length === 0 || !hasId(this.#deletedIds, id))
+        this.#writer.add(tx, value, id);
     }
   }
 }
 
 /** Returns the finished segments of a tag, and deletes abandoned ones. */
 function finishedSegments(tx: Transaction, prefix: Key): readonly TagSegment[] {
-  const rows = Array.from(tx.range(prefix, prefixEnd(prefix)), (row) => readTagSegment(...row));
+  const rows = Array.from(tx.range(prefix, prefixUpperBound(prefix)), (row) =>
+    readTagSegment(...row),
+  );
   for (const segment of rows) if (!segment.isWhole) removeTagSegment(tx, segment);
   return rows.filter(({ isWhole }) => isWhole);
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { tagSegmentsPrefix } from "./index-rows.ts";
 import { TagValueCursor } from "./tag-value-cursor.ts";
-import { idsWithValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
+import { seriesIdsWithTagValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
 test("a value with too many series for one entry spans several entries and blocks", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
@@ -17,7 +17,10 @@ test("a value with too many series for one entry spans several entries and block
   });
   const segments = readTagSegments(shard.tip, tagSegmentsPrefix(1, "k"));
   const counts = ["a", "b", "c"].map((each) => {
-    return idsWithValue(shard.tip, segments, each).reduce((sum, { length }) => sum + length, 0);
+    return seriesIdsWithTagValue(shard.tip, segments, each).reduce(
+      (sum, { length }) => sum + length,
+      0,
+    );
   });
   assert.deepEqual(counts, [1, 49_999, 1]);
   const merged = new TagValueCursor(shard.tip, segments, Uint32Array.of(1, 10));

@@ -21,12 +21,12 @@ import { MergedCursors } from "../../segments/merged-cursors.ts";
 import { IndexByteReader, IndexByteWriter } from "../columns/index-bytes.ts";
 import {
   segmentBlocksPrefix,
-  prefixEnd,
+  prefixUpperBound,
   readTagKeyPart,
   measurementSegmentsPrefix,
 } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { ValueBlockReader, ValueBlockWriter } from "./value-block.ts";
+import { TagValueBlockReader, TagValueBlockWriter } from "./value-block.ts";
 
 /** The size in bytes at which a block is considered full. */
 const BLOCK_BYTES = 8 * 1024;
@@ -62,14 +62,14 @@ export function readTagSegment(key: Key, bytes: Uint8Array): TagSegment {
 
 /** Returns the finished segments whose keys start with `prefix`. */
 export function readTagSegments(view: ReadView, prefix: Key): TagSegment[] {
-  const rows = view.range(prefix, prefixEnd(prefix));
+  const rows = view.range(prefix, prefixUpperBound(prefix));
   return Array.from(rows, ([key, bytes]) => readTagSegment(key, bytes)).filter(
     ({ isWhole }) => isWhole,
   );
 }
 
 /** A tag of a measurement. `key` is a binary string. */
-export interface TagWithSegments {
+export interface IndexedTagKey {
   readonly key: string;
   /** The key prefix of the tag's segments. */
   readonly prefix: Key;
@@ -79,19 +79,19 @@ export interface TagWithSegments {
  * Yields the tags of a measurement in key order, except that truncated keys sort only by their
  * prefix. The empty pseudo-tag that lists all series comes first.
  */
-export function* tagsWithSegments(
+export function* listIndexedTagKeys(
   view: ReadView,
   measurementId: number,
-): Iterable<TagWithSegments> {
+): Iterable<IndexedTagKey> {
   const start = measurementSegmentsPrefix(measurementId);
-  const end = prefixEnd(start);
+  const end = prefixUpperBound(start);
   for (let from = start; ;) {
     const [row] = view.range(from, end, { limit: 1 });
     if (row === undefined) return;
     const { bytes, next } = readTagKeyPart(row[0], start.length);
     const prefix = row[0].slice(0, next);
     yield { key: bytes ?? readTagSegment(...row).name, prefix };
-    from = prefixEnd(prefix);
+    from = prefixUpperBound(prefix);
   }
 }
 
@@ -99,14 +99,14 @@ export function removeTagSegment(tx: Transaction, { key, isInline }: TagSegment)
   tx.delete(key);
   if (isInline) return;
   const blocks = segmentBlocksPrefix(key);
-  tx.deleteRange(blocks, prefixEnd(blocks));
+  tx.deleteRange(blocks, prefixUpperBound(blocks));
 }
 
 /** Writes a segment in one or more operations. Values must be added in ascending order. */
 export class TagSegmentWriter {
   readonly key: Key;
   readonly #name: string;
-  readonly #entries = new ValueBlockWriter();
+  readonly #entries = new TagValueBlockWriter();
   readonly #separators = new IndexByteWriter();
   #ids = new Uint32Array(FIRST_IDS);
   #count = 0;
@@ -193,7 +193,7 @@ export class TagSegmentWriter {
 /** Iterates over the entries of a segment. */
 export class TagSegmentCursor implements SegmentCursor {
   readonly #segment: TagSegment;
-  #block: ValueBlockReader | undefined;
+  #block: TagValueBlockReader | undefined;
   #next = 0;
 
   constructor(segment: TagSegment) {
@@ -201,8 +201,8 @@ export class TagSegmentCursor implements SegmentCursor {
   }
 
   /** The current entry. */
-  get entry(): ValueBlockReader {
-    return this.#block as ValueBlockReader;
+  get entry(): TagValueBlockReader {
+    return this.#block as TagValueBlockReader;
   }
 
   /** Advances to the next entry, or returns false at the end. The segment must not have changed. */
@@ -228,16 +228,16 @@ export class TagSegmentCursor implements SegmentCursor {
     return this.entry.compare(value) === 0;
   }
 
-  #open(view: ReadView, number: number): ValueBlockReader | undefined {
+  #open(view: ReadView, number: number): TagValueBlockReader | undefined {
     const { isInline, bytes, at, key } = this.#segment;
-    if (isInline) return number === 0 ? new ValueBlockReader(bytes, at) : undefined;
+    if (isInline) return number === 0 ? new TagValueBlockReader(bytes, at) : undefined;
     const block = view.get(segmentBlocksPrefix(key) + encodeKeyU32(number));
-    return block === undefined ? undefined : new ValueBlockReader(block);
+    return block === undefined ? undefined : new TagValueBlockReader(block);
   }
 }
 
 /** Iterates over the entries of several segments, in the order of values. */
-export function mergedSegmentEntries(
+export function openMergedSegmentCursor(
   view: ReadView,
   segments: readonly TagSegment[],
 ): MergedCursors<TagSegmentCursor> {
@@ -270,7 +270,7 @@ function isBefore(reader: IndexByteReader, length: number, value: string): boole
 }
 
 /** Returns the sets of series ids that the segments list for a value. */
-export function idsWithValue(
+export function seriesIdsWithTagValue(
   view: ReadView,
   segments: readonly TagSegment[],
   value: string,

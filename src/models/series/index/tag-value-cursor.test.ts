@@ -5,7 +5,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { tagSegmentsPrefix } from "./index-rows.ts";
 import { TagValueCursor } from "./tag-value-cursor.ts";
 import { emptySeriesIds } from "./series-ids.ts";
-import { idsWithValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
+import { seriesIdsWithTagValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
 /** The values share long prefixes, so that separators are truncated. */
 const value = fc.oneof(
@@ -37,7 +37,8 @@ test("segments return the series of each value, both separately and merged", asy
     }
     const { tip } = shard;
     const read = readTagSegments(tip, tagSegmentsPrefix(1, "k"));
-    const idsOf = (each: string) => idsWithValue(tip, read, each).flatMap((ids) => [...ids]);
+    const idsOf = (each: string) =>
+      seriesIdsWithTagValue(tip, read, each).flatMap((ids) => [...ids]);
     for (const [each, ids] of expected) assert.deepEqual(idsOf(each), ids);
     assert.deepEqual(idsOf(other), expected.get(other) ?? []);
     const merged = new TagValueCursor(tip, read, emptySeriesIds);

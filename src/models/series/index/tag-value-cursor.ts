@@ -4,20 +4,20 @@ import type { MergedCursors } from "../../segments/merged-cursors.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { subtractIds, unionIds } from "./series-ids.ts";
 import type { TagSegment, TagSegmentCursor } from "./tag-segment.ts";
-import { mergedSegmentEntries } from "./tag-segment.ts";
+import { openMergedSegmentCursor } from "./tag-segment.ts";
 
 export class TagValueCursor {
   readonly #view: ReadView;
   readonly #entries: MergedCursors<TagSegmentCursor>;
-  readonly #gone: SeriesIds;
+  readonly #deletedIds: SeriesIds;
   #value: string | undefined;
   #ids: SeriesIds | undefined;
 
   /** The segments must not change in `view` during the iteration. */
-  constructor(view: ReadView, segments: readonly TagSegment[], gone: SeriesIds) {
+  constructor(view: ReadView, segments: readonly TagSegment[], deletedIds: SeriesIds) {
     this.#view = view;
-    this.#entries = mergedSegmentEntries(view, segments);
-    this.#gone = gone;
+    this.#entries = openMergedSegmentCursor(view, segments);
+    this.#deletedIds = deletedIds;
   }
 
   /** The current value, as a binary string. */
@@ -46,7 +46,7 @@ export class TagValueCursor {
       this.#ids = undefined;
       this.#value = entries.first?.entry.value;
       if (this.#value === undefined) return false;
-      if (this.#gone.length === 0 || this.ids.length > 0) return true;
+      if (this.#deletedIds.length === 0 || this.ids.length > 0) return true;
     }
   }
 
@@ -61,6 +61,6 @@ export class TagValueCursor {
       sets.push(ids);
       entries.advance(this.#view);
     }
-    return subtractIds(unionIds(sets), this.#gone);
+    return subtractIds(unionIds(sets), this.#deletedIds);
   }
 }

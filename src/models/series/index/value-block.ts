@@ -9,7 +9,7 @@
  */
 import { commonPrefixLength } from "../../../base/key.ts";
 import { writeVarint } from "../../../base/protobuf.ts";
-import { IndexByteReader, IndexByteWriter, LEB_BYTES_MAX } from "../columns/index-bytes.ts";
+import { IndexByteReader, IndexByteWriter, LEB128_BYTES_MAX } from "../columns/index-bytes.ts";
 import type { SeriesIds } from "./series-ids.ts";
 
 const FIRST_VALUE_BYTES = 64;
@@ -17,7 +17,7 @@ const FIRST_VALUE_BYTES = 64;
 const LOOP_BYTES_MAX = 40;
 
 /** Appends entries to a block. */
-export class ValueBlockWriter {
+export class TagValueBlockWriter {
   readonly #writer = new IndexByteWriter();
   #last = "";
 
@@ -51,10 +51,10 @@ export class ValueBlockWriter {
 
   #addMany(ids: SeriesIds, count: number): void {
     const writer = this.#writer;
-    writer.reserve((count + 1) * LEB_BYTES_MAX);
+    writer.reserve((count + 1) * LEB128_BYTES_MAX);
     const { bytes } = writer;
     // Leave space for the length prefix, which is known only after the ids are written.
-    const start = writer.at + LEB_BYTES_MAX;
+    const start = writer.at + LEB128_BYTES_MAX;
     let at = start;
     let before = 0;
     for (let i = 0; i < count; i++) {
@@ -69,7 +69,7 @@ export class ValueBlockWriter {
 }
 
 /** Iterates over the entries of a block. */
-export class ValueBlockReader {
+export class TagValueBlockReader {
   readonly #reader: IndexByteReader;
   #bytes = Buffer.allocUnsafe(FIRST_VALUE_BYTES);
   #length = 0;

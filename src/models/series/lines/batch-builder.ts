@@ -3,7 +3,7 @@
  * either completes the row with endRow() or discards it with dropRow().
  */
 import type { FieldType } from "../columns/field-type.ts";
-import { fieldType } from "../columns/field-type.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 /** The initial capacities. The arrays double when they are full. */
@@ -18,7 +18,7 @@ export interface RowSeriesAndTime {
   readonly nanos: number;
 }
 
-export class BatchBuilder implements WriteBatch {
+export class WriteBatchBuilder implements WriteBatch {
   policyId = 0;
   windowHours = 0;
   rows = 0;
@@ -56,7 +56,7 @@ export class BatchBuilder implements WriteBatch {
     this.values[at] = value;
   }
 
-  addInteger(id: number, value: bigint, type: FieldType = fieldType.integer): void {
+  addInteger(id: number, value: bigint, type: FieldType = fieldTypeCodes.integer): void {
     const number = Number(value);
     const isSafe = Number.isSafeInteger(number);
     if (!isSafe) this.bigs.set(this.fields, value);
@@ -64,7 +64,7 @@ export class BatchBuilder implements WriteBatch {
   }
 
   addText(id: number, value: string): void {
-    this.addNumber(id, fieldType.string, this.texts.length);
+    this.addNumber(id, fieldTypeCodes.string, this.texts.length);
     this.texts.push(value);
   }
 

@@ -1,6 +1,6 @@
 /** Reads bytes four at a time, which is about three times as fast as a loop over single bytes. */
 
-export function wordViewOf(bytes: Uint8Array): DataView {
+export function dataViewOfBytes(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 

@@ -1,21 +1,25 @@
 /**
  * Parses line protocol in a process that has neither the catalog nor the index. It uses metadata
- * copied from a LineWriter's cache, and declines any line that this metadata does not cover.
+ * copied from a LineProtocolIngester's cache, and declines any line that this metadata does not
+ * cover.
  */
 import { Measurement } from "../catalog/measurement.ts";
 import type { ShardGroup } from "../catalog/shard-groups.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import type { BatchBuilder } from "./batch-builder.ts";
+import type { WriteBatchBuilder } from "./batch-builder.ts";
 import { FastLineParser } from "./fast-line-parser.ts";
-import { hashKey, SeriesKeyCache } from "./key-cache.ts";
-import { byte } from "./line-scan.ts";
-import type { LineSource } from "./line-source.ts";
+import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
+import { asciiCodes } from "./line-scan.ts";
+import type { LineIngestInput } from "./line-source.ts";
 import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-field-layout.ts";
 
 /** The maximum number of shard groups exported per measurement, around the one written last. */
 const EXPORTED_GROUPS_MAX = 32;
 
-/** Series and field metadata from a LineWriter's cache, in a form that can be sent to a process. */
+/**
+ * Series and field metadata from a LineProtocolIngester's cache, in a form that can be sent to a
+ * process.
+ */
 export interface LineParserMetadata {
   readonly databaseId: number;
   readonly series: readonly (readonly [key: string, seriesId: number, measurementId: number])[];
@@ -30,7 +34,7 @@ interface GroupMetadata {
 
 /** Exports the cached metadata of the series that occur in `source`. */
 export function exportParserMetadata(
-  source: LineSource,
+  source: LineIngestInput,
   keys: SeriesKeyCache<MeasurementFieldLayout>,
 ): LineParserMetadata {
   const { bytes, database, policy } = source;
@@ -38,7 +42,7 @@ export function exportParserMetadata(
   const shapes = new Set<MeasurementFieldLayout>();
   for (let start = 0; start < bytes.length;) {
     const end = endOfKey(bytes, start);
-    const hash = hashKey(bytes, start, { end, seed: database.id });
+    const hash = hashSeriesKeyBytes(bytes, start, { end, seed: database.id });
     const shape = keys.find({ bytes, start, end, hash });
     if (shape !== undefined) {
       const key = bytes.toString("latin1", start, end);
@@ -46,7 +50,7 @@ export function exportParserMetadata(
       shapes.add(shape);
     }
     // A newline inside a quoted string is harmless here: the text after it is just a cache miss.
-    start = bytes.indexOf(byte.newline, end) + 1 || bytes.length;
+    start = bytes.indexOf(asciiCodes.newline, end) + 1 || bytes.length;
   }
   const groups = [...shapes].flatMap((shape) => groupsOf(shape, policy.id));
   return { databaseId: database.id, series: [...series.values()], groups };
@@ -69,8 +73,9 @@ function groupsOf(shape: MeasurementFieldLayout, policyId: number) {
 }
 
 function endOfKey(bytes: Buffer, start: number): number {
-  let end = bytes.indexOf(byte.space, start);
-  while (end > 0 && bytes[end - 1] === byte.backslash) end = bytes.indexOf(byte.space, end + 1);
+  let end = bytes.indexOf(asciiCodes.space, start);
+  while (end > 0 && bytes[end - 1] === asciiCodes.backslash)
+    end = bytes.indexOf(asciiCodes.space, end + 1);
   return end < 0 ? bytes.length : end;
 }
 
@@ -96,14 +101,23 @@ export class CachedLineParser {
     for (const [text, seriesId, measurementId] of series) {
       const bytes = Buffer.from(text, "latin1");
       const end = bytes.length;
-      const key = { bytes, start: 0, end, hash: hashKey(bytes, 0, { end, seed: databaseId }) };
+      const key = {
+        bytes,
+        start: 0,
+        end,
+        hash: hashSeriesKeyBytes(bytes, 0, { end, seed: databaseId }),
+      };
       if (this.#keys.find(key) !== undefined) continue;
       this.#keys.add(key, { measurement: this.#shapeOf(measurementId, databaseId), seriesId });
     }
   }
 
   /** Parses up to `part.lines` lines. Returns the start of the next line, or -1 on a cache miss. */
-  read(source: LineSource, batch: BatchBuilder, part: { from: number; lines: number }): number {
+  read(
+    source: LineIngestInput,
+    batch: WriteBatchBuilder,
+    part: { from: number; lines: number },
+  ): number {
     batch.begin(source.policy);
     this.#fast.begin(source, batch);
     let at = part.from;
@@ -120,9 +134,9 @@ export class CachedLineParser {
    * Retries a line with nearby shard groups. Fields precede the timestamp, so the first attempt had
    * to assume the previous line's group.
    */
-  #readByOtherGroups({ bytes, database }: LineSource, start: number): number {
+  #readByOtherGroups({ bytes, database }: LineIngestInput, start: number): number {
     const end = endOfKey(bytes, start);
-    const hash = hashKey(bytes, start, { end, seed: database.id });
+    const hash = hashSeriesKeyBytes(bytes, start, { end, seed: database.id });
     const shape = this.#keys.find({ bytes, start, end, hash });
     if (shape === undefined) return -1;
     for (const group of groupsNear(shape)) {

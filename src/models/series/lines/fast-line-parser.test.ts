@@ -3,10 +3,10 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BatchBuilder } from "./batch-builder.ts";
+import { WriteBatchBuilder } from "./batch-builder.ts";
 import { FastLineParser } from "./fast-line-parser.ts";
-import { fieldType } from "../columns/field-type.ts";
-import { hashKey, SeriesKeyCache } from "./key-cache.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
+import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
 import { Measurement } from "../catalog/measurement.ts";
 import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-field-layout.ts";
 import { nanosecondPrecision } from "../catalog/precision.ts";
@@ -25,22 +25,22 @@ function readFast(text: string): number {
     { policyId: policy.id, from: 0, to: 2e9, isOld: false },
     [],
   );
-  group.remember("f", { id: 0, type: fieldType.float });
-  group.remember("i", { id: 1, type: fieldType.integer });
-  group.remember("s", { id: 2, type: fieldType.string });
-  group.remember("b", { id: 3, type: fieldType.boolean });
+  group.remember("f", { id: 0, type: fieldTypeCodes.float });
+  group.remember("i", { id: 1, type: fieldTypeCodes.integer });
+  group.remember("s", { id: 2, type: fieldTypeCodes.string });
+  group.remember("b", { id: 3, type: fieldTypeCodes.boolean });
   shape.add(group);
   const key = Buffer.from("m,t=1");
-  const hash = hashKey(key, 0, { end: key.length, seed: database.id });
+  const hash = hashSeriesKeyBytes(key, 0, { end: key.length, seed: database.id });
   const hashed = { bytes: key, start: 0, end: key.length, hash };
   keys.add(hashed, { measurement: shape, seriesId: 9 });
   const escaped = Buffer.from("m,t=a\\ b");
   const end = escaped.length;
-  const hashOfEscaped = hashKey(escaped, 0, { end, seed: database.id });
+  const hashOfEscaped = hashSeriesKeyBytes(escaped, 0, { end, seed: database.id });
   const other = { bytes: escaped, start: 0, end, hash: hashOfEscaped };
   keys.add(other, { measurement: shape, seriesId: 8 });
   const lines = new FastLineParser(keys, { shapeOf: () => undefined, seriesOf: () => -1 });
-  const batch = new BatchBuilder();
+  const batch = new WriteBatchBuilder();
   batch.begin(policy);
   const source = {
     bytes: Buffer.from(text),

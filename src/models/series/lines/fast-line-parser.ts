@@ -6,19 +6,19 @@
  * It allocates no objects per line, and strings only for string values and very long numbers.
  */
 import { assert } from "../../../base/assert.ts";
-import type { BatchBuilder } from "./batch-builder.ts";
-import { hasSpaceControlOrBackslash, wordViewOf } from "./byte-words.ts";
-import { fieldType } from "../columns/field-type.ts";
-import type { HashedKey, SeriesKeyCache } from "./key-cache.ts";
-import { initialHashOfSeed, hashStep } from "./key-cache.ts";
-import { byte, KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
-import type { LineSource } from "./line-source.ts";
+import type { WriteBatchBuilder } from "./batch-builder.ts";
+import { hasSpaceControlOrBackslash, dataViewOfBytes } from "./byte-words.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
+import type { HashedSeriesKey, SeriesKeyCache } from "./key-cache.ts";
+import { initialHashOfSeed, mixIntoHash } from "./key-cache.ts";
+import { asciiCodes, SERIES_FIELD_KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
+import type { LineIngestInput } from "./line-source.ts";
 import type {
   CachedLineField,
   ShardGroupFieldLayout,
   MeasurementFieldLayout,
 } from "./measurement-field-layout.ts";
-import { inferPrecision } from "../catalog/precision.ts";
+import { inferTimestampPrecision } from "../catalog/precision.ts";
 import { beyondRetentionMessage } from "./write-report.ts";
 
 /** Integers with up to this many digits are exact, and dividing them by 10^n rounds correctly. */
@@ -33,7 +33,8 @@ const TIME_DIGITS_MAX = 19;
 const DECLINED = -1;
 
 /**
- * Constants for the innermost loops. The bundler inlines these, but not the properties of `byte`.
+ * Constants for the innermost loops. The bundler inlines these, but not the properties of
+ * `asciiCodes`.
  */
 const ZERO = 48;
 const NINE = 57;
@@ -46,11 +47,11 @@ const DIGITS_SMALL = 9;
 /** Resolves uncached series keys without escapes for the fast parser. It may decline a key. */
 export interface SeriesKeyResolver {
   /** Returns the cached field layout of a measurement, whose name is a binary string. */
-  shapeOf(source: LineSource, name: string): MeasurementFieldLayout | undefined;
+  shapeOf(source: LineIngestInput, name: string): MeasurementFieldLayout | undefined;
   /**
    * Finds or creates the series whose tags start at `tagsStart`. Returns -1 to decline the line.
    */
-  seriesOf(key: HashedKey, shape: MeasurementFieldLayout, tagsStart: number): number;
+  seriesOf(key: HashedSeriesKey, shape: MeasurementFieldLayout, tagsStart: number): number;
 }
 
 /** If the key and fields are shorter than this, the key length limit need not be checked. */
@@ -59,10 +60,10 @@ const BYTES_SAFE = 60_000;
 export class FastLineParser {
   readonly #keys: SeriesKeyCache<MeasurementFieldLayout>;
   readonly #newKeys: SeriesKeyResolver;
-  #source: LineSource | undefined;
-  #batch: BatchBuilder | undefined;
+  #source: LineIngestInput | undefined;
+  #batch: WriteBatchBuilder | undefined;
   #bytes: Buffer = Buffer.alloc(0);
-  #words = wordViewOf(this.#bytes);
+  #words = dataViewOfBytes(this.#bytes);
   #end = 0;
   #seed = 0;
   #read = 0;
@@ -84,12 +85,12 @@ export class FastLineParser {
   }
 
   /** Sets the request body to parse and the batch that receives its points. */
-  begin(source: LineSource, batch: BatchBuilder): void {
+  begin(source: LineIngestInput, batch: WriteBatchBuilder): void {
     this.#source = source;
     this.#batch = batch;
     this.#timeLength = 0;
     this.#bytes = source.bytes;
-    this.#words = wordViewOf(source.bytes);
+    this.#words = dataViewOfBytes(source.bytes);
     this.#end = source.bytes.length;
     this.#seed = initialHashOfSeed(source.database.id);
     this.#key.bytes = source.bytes;
@@ -142,7 +143,11 @@ export class FastLineParser {
    * Returns whether the parsed fields exist in the point's shard group. They are parsed again if
    * the previous line belonged to a group with different fields.
    */
-  #isInGroup(batch: BatchBuilder, shape: MeasurementFieldLayout, fieldsStart: number): boolean {
+  #isInGroup(
+    batch: WriteBatchBuilder,
+    shape: MeasurementFieldLayout,
+    fieldsStart: number,
+  ): boolean {
     const { current } = shape;
     if (!shape.selectGroup(batch.policyId, this.#seconds)) return false;
     if (shape.current === current || shape.current?.hasAll(batch) === true) return true;
@@ -150,7 +155,7 @@ export class FastLineParser {
     return this.#readFields(batch, shape.current, fieldsStart) >= 0;
   }
 
-  #giveUp(batch: BatchBuilder): number {
+  #giveUp(batch: WriteBatchBuilder): number {
     batch.dropRow();
     return DECLINED;
   }
@@ -167,9 +172,14 @@ export class FastLineParser {
    * Returns the cached field layout of the line's measurement, or undefined for comments and blank
    * lines.
    */
-  #shapeAt(source: LineSource, start: number, nameEnd: number): MeasurementFieldLayout | undefined {
+  #shapeAt(
+    source: LineIngestInput,
+    start: number,
+    nameEnd: number,
+  ): MeasurementFieldLayout | undefined {
     const first = this.#bytes[start] as number;
-    if (nameEnd === start || first <= byte.space || first === byte.hash) return undefined;
+    if (nameEnd === start || first <= asciiCodes.space || first === asciiCodes.hash)
+      return undefined;
     return this.#newKeys.shapeOf(source, this.#bytes.toString("latin1", start, nameEnd));
   }
 
@@ -180,18 +190,18 @@ export class FastLineParser {
   /** Hashes the measurement and tags, and returns the position of the space after them. */
   #readKey(start: number): number {
     const words = this.#words;
-    const limit = Math.min(this.#end, start + KEY_BYTES_MAX + 1);
+    const limit = Math.min(this.#end, start + SERIES_FIELD_KEY_BYTES_MAX + 1);
     let hash = this.#seed;
     let i = start;
     for (; i + 4 <= limit; i += 4) {
       const word = words.getInt32(i, true);
       if (hasSpaceControlOrBackslash(word)) break;
-      hash = hashStep(hash, word);
+      hash = mixIntoHash(hash, word);
     }
     const end = this.#endOfKey(i, limit);
     if (end < 0) return DECLINED;
-    for (; i + 4 <= end; i += 4) hash = hashStep(hash, words.getInt32(i, true));
-    for (; i < end; i++) hash = hashStep(hash, words.getUint8(i));
+    for (; i + 4 <= end; i += 4) hash = mixIntoHash(hash, words.getInt32(i, true));
+    for (; i < end; i++) hash = mixIntoHash(hash, words.getUint8(i));
     this.#key.start = start;
     this.#key.end = end;
     this.#key.hash = hash;
@@ -204,20 +214,20 @@ export class FastLineParser {
     this.#isEscaped = false;
     for (let i = from; i < limit; i++) {
       const code = bytes[i] as number;
-      if (code === byte.space && bytes[i - 1] !== byte.backslash) return i;
-      if (code === byte.backslash) {
+      if (code === asciiCodes.space && bytes[i - 1] !== asciiCodes.backslash) return i;
+      if (code === asciiCodes.backslash) {
         // Leave a double backslash to the full parser, because the escaping rules of lines and of
         // series keys disagree on it.
-        if (bytes[i + 1] === byte.backslash) return DECLINED;
+        if (bytes[i + 1] === asciiCodes.backslash) return DECLINED;
         this.#isEscaped = true;
-      } else if (code === byte.newline) return DECLINED;
+      } else if (code === asciiCodes.newline) return DECLINED;
     }
     return DECLINED;
   }
 
   /** Parses the fields and returns the position just after them. */
   #readFields(
-    batch: BatchBuilder,
+    batch: WriteBatchBuilder,
     shape: ShardGroupFieldLayout | undefined,
     start: number,
   ): number {
@@ -225,12 +235,12 @@ export class FastLineParser {
     const bytes = this.#bytes;
     const { order } = shape;
     let at = start;
-    for (let place = 0; place < LINE_FIELDS_MAX; place++) {
-      let slot = order[place];
+    for (let fieldIndex = 0; fieldIndex < LINE_FIELDS_MAX; fieldIndex++) {
+      let slot = order[fieldIndex];
       if (slot === undefined || !this.#isNamed(slot, at)) {
         slot = this.#findSlot(shape, at);
         if (slot === undefined) return DECLINED;
-        order[place] = slot;
+        order[fieldIndex] = slot;
       }
       at = this.#readValue(batch, slot, at + slot.raw.length + 1);
       if (at < 0) return DECLINED;
@@ -257,11 +267,11 @@ export class FastLineParser {
       switch (bytes[i]) {
         case EQUALS:
           return shape.find(bytes.toString("latin1", start, i));
-        case byte.space:
+        case asciiCodes.space:
         case COMMA:
-        case byte.newline:
-        case byte.quote:
-        case byte.backslash:
+        case asciiCodes.newline:
+        case asciiCodes.quote:
+        case asciiCodes.backslash:
           return undefined;
         default:
       }
@@ -272,8 +282,8 @@ export class FastLineParser {
   /**
    * Parses a value. It handles only short integers (the common case) itself, so V8 can inline it.
    */
-  #readValue(batch: BatchBuilder, slot: CachedLineField, start: number): number {
-    if (slot.type !== fieldType.integer) return this.#readAnyValue(batch, slot, start);
+  #readValue(batch: WriteBatchBuilder, slot: CachedLineField, start: number): number {
+    if (slot.type !== fieldTypeCodes.integer) return this.#readAnyValue(batch, slot, start);
     const bytes = this.#bytes;
     const end = Math.min(this.#end, start + DIGITS_SMALL);
     let value = 0;
@@ -289,21 +299,21 @@ export class FastLineParser {
     return this.#readAnyValue(batch, slot, start);
   }
 
-  #readAnyValue(batch: BatchBuilder, slot: CachedLineField, at: number): number {
+  #readAnyValue(batch: WriteBatchBuilder, slot: CachedLineField, at: number): number {
     const code = at < this.#end ? (this.#bytes[at] as number) : 0;
-    if ((code >= ZERO && code <= NINE) || code === byte.minus) {
+    if ((code >= ZERO && code <= NINE) || code === asciiCodes.minus) {
       return this.#readNumber(batch, slot, at);
     }
-    return code === byte.quote
+    return code === asciiCodes.quote
       ? this.#readString(batch, slot, at + 1)
       : this.#readBoolean(batch, slot, at);
   }
 
   /** Parses digits with an optional decimal point or an integer suffix (i or u). */
-  #readNumber(batch: BatchBuilder, slot: CachedLineField, start: number): number {
+  #readNumber(batch: WriteBatchBuilder, slot: CachedLineField, start: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
-    const isNegative = bytes[start] === byte.minus;
+    const isNegative = bytes[start] === asciiCodes.minus;
     const first = isNegative ? start + 1 : start;
     let value = 0;
     let i = first;
@@ -315,16 +325,16 @@ export class FastLineParser {
     }
     let digits = i - first;
     if (digits === 0) return DECLINED;
-    if (i < end && (code === LOWER_I || code === byte.lowerU)) {
+    if (i < end && (code === LOWER_I || code === asciiCodes.lowerU)) {
       const { type } = slot;
-      const written = code === LOWER_I ? fieldType.integer : fieldType.unsigned;
-      if (type !== written && type !== fieldType.float) return DECLINED;
-      if (digits > DIGITS_EXACT || (isNegative && code === byte.lowerU)) return DECLINED;
+      const written = code === LOWER_I ? fieldTypeCodes.integer : fieldTypeCodes.unsigned;
+      if (type !== written && type !== fieldTypeCodes.float) return DECLINED;
+      if (digits > DIGITS_EXACT || (isNegative && code === asciiCodes.lowerU)) return DECLINED;
       batch.addNumber(slot.id, type, isNegative ? 0 - value : value);
       return this.#endOfValue(i + 1);
     }
-    if (slot.type !== fieldType.float) return DECLINED;
-    if (i < end && code === byte.dot) {
+    if (slot.type !== fieldTypeCodes.float) return DECLINED;
+    if (i < end && code === asciiCodes.dot) {
       const dot = i;
       for (i++; i < end; i++) {
         code = bytes[i] as number;
@@ -339,18 +349,18 @@ export class FastLineParser {
       if (i - start > NUMBER_BYTES_MAX) return DECLINED;
       value = Number(bytes.toString("latin1", first, i));
     }
-    batch.addNumber(slot.id, fieldType.float, isNegative ? -value : value);
+    batch.addNumber(slot.id, fieldTypeCodes.float, isNegative ? -value : value);
     return this.#endOfValue(i);
   }
 
-  #readString(batch: BatchBuilder, slot: CachedLineField, start: number): number {
-    if (slot.type !== fieldType.string) return DECLINED;
+  #readString(batch: WriteBatchBuilder, slot: CachedLineField, start: number): number {
+    if (slot.type !== fieldTypeCodes.string) return DECLINED;
     const bytes = this.#bytes;
     let high = 0;
     for (let i = start; i < this.#end; i++) {
       const code = bytes[i] as number;
-      if (code === byte.backslash) return DECLINED;
-      if (code === byte.quote) {
+      if (code === asciiCodes.backslash) return DECLINED;
+      if (code === asciiCodes.quote) {
         batch.addText(slot.id, bytes.toString(high < 0x80 ? "latin1" : "utf8", start, i));
         return this.#endOfValue(i + 1);
       }
@@ -359,20 +369,20 @@ export class FastLineParser {
     return DECLINED;
   }
 
-  #readBoolean(batch: BatchBuilder, slot: CachedLineField, start: number): number {
-    if (slot.type !== fieldType.boolean) return DECLINED;
+  #readBoolean(batch: WriteBatchBuilder, slot: CachedLineField, start: number): number {
+    if (slot.type !== fieldTypeCodes.boolean) return DECLINED;
     const first = this.#bytes[start];
-    const isTrue = first === byte.lowerT || first === byte.upperT;
-    if (!isTrue && first !== byte.lowerF && first !== byte.upperF) return DECLINED;
+    const isTrue = first === asciiCodes.lowerT || first === asciiCodes.upperT;
+    if (!isTrue && first !== asciiCodes.lowerF && first !== asciiCodes.upperF) return DECLINED;
     if (this.#endOfValue(start + 1) < 0) {
       const word = isTrue ? "true" : "false";
       for (let i = 0; i < word.length; i++) {
         if (this.#bytes[start + i] !== word.charCodeAt(i)) return DECLINED;
       }
-      batch.addNumber(slot.id, fieldType.boolean, isTrue ? 1 : 0);
+      batch.addNumber(slot.id, fieldTypeCodes.boolean, isTrue ? 1 : 0);
       return this.#endOfValue(start + word.length);
     }
-    batch.addNumber(slot.id, fieldType.boolean, isTrue ? 1 : 0);
+    batch.addNumber(slot.id, fieldTypeCodes.boolean, isTrue ? 1 : 0);
     return start + 1;
   }
 
@@ -380,12 +390,12 @@ export class FastLineParser {
   #endOfValue(at: number): number {
     if (at >= this.#end) return at === this.#end ? at : DECLINED;
     const code = this.#bytes[at];
-    const ends = code === COMMA || code === byte.space || code === byte.newline;
+    const ends = code === COMMA || code === asciiCodes.space || code === asciiCodes.newline;
     return ends ? at : DECLINED;
   }
 
   /** Reads the timestamp after the fields, if any; returns where the line ends. */
-  #readTime(source: LineSource, fieldsEnd: number): number {
+  #readTime(source: LineIngestInput, fieldsEnd: number): number {
     if (this.#isSameTime(fieldsEnd)) return fieldsEnd + this.#timeLength - 1;
     const lineEnd = this.#parseTime(source, fieldsEnd);
     this.#timeStart = fieldsEnd;
@@ -408,10 +418,10 @@ export class FastLineParser {
     return words.getInt32(start, true) === words.getInt32(last, true);
   }
 
-  #parseTime({ now, precision: unit }: LineSource, fieldsEnd: number): number {
+  #parseTime({ now, precision: unit }: LineIngestInput, fieldsEnd: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
-    if (fieldsEnd === end || bytes[fieldsEnd] === byte.newline) {
+    if (fieldsEnd === end || bytes[fieldsEnd] === asciiCodes.newline) {
       this.#seconds = now.seconds;
       this.#nanos = now.nanos;
       return fieldsEnd;
@@ -420,10 +430,11 @@ export class FastLineParser {
     const first = i;
     while (i < end && (bytes[i] as number) >= ZERO && (bytes[i] as number) <= NINE) i++;
     if (i === first || i - first > TIME_DIGITS_MAX) return DECLINED;
-    const lineEnd = bytes[i] === byte.return ? i + 1 : i;
-    if (lineEnd < end && bytes[lineEnd] !== byte.newline) return DECLINED;
+    const lineEnd = bytes[i] === asciiCodes.return ? i + 1 : i;
+    if (lineEnd < end && bytes[lineEnd] !== asciiCodes.newline) return DECLINED;
     if (unit.isAuto === true && bytes[first] === ZERO) return DECLINED;
-    const precision = unit.isAuto === true ? inferPrecision(i - first, bytes[first] ?? 0) : unit;
+    const precision =
+      unit.isAuto === true ? inferTimestampPrecision(i - first, bytes[first] ?? 0) : unit;
     const wholeEnd = Math.max(first, i - precision.digits);
     let whole = 0;
     for (let at = first; at < wholeEnd; at++) {

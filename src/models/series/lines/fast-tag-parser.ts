@@ -3,7 +3,7 @@
  * Consecutive lines share most tags, so an unchanged tag is returned as the same object. It then
  * costs only a comparison, both here and in the index.
  */
-import { byte, binaryStringAt } from "./line-scan.ts";
+import { asciiCodes, binaryStringAt } from "./line-scan.ts";
 import { timeColumnName } from "./line-text.ts";
 import type { Tag } from "../index/series-tags.ts";
 
@@ -29,17 +29,17 @@ export class FastTagParser {
     let wasKnown = true;
     this.#tags = noTags;
     for (this.#at = start; this.#at < end;) {
-      const place = tags.length;
+      const tagIndex = tags.length;
       const from = this.#at + 1;
-      const isKnown = place < before.length && this.#isKnown(place, bytes, { from, end });
-      const tag = isKnown ? before[place] : this.#parse(bytes, from, end);
+      const isKnown = tagIndex < before.length && this.#isKnown(tagIndex, bytes, { from, end });
+      const tag = isKnown ? before[tagIndex] : this.#parse(bytes, from, end);
       if (tag === undefined) return undefined;
       // Two adjacent reused tags are already known to be in order.
-      if (!(isKnown && wasKnown) && place > 0 && tag[0] <= (tags[place - 1] as Tag)[0]) {
+      if (!(isKnown && wasKnown) && tagIndex > 0 && tag[0] <= (tags[tagIndex - 1] as Tag)[0]) {
         return undefined;
       }
-      this.#starts[place] = from;
-      this.#ends[place] = this.#at;
+      this.#starts[tagIndex] = from;
+      this.#ends[tagIndex] = this.#at;
       tags.push(tag);
       wasKnown = isKnown;
     }
@@ -58,14 +58,14 @@ export class FastTagParser {
    * Returns whether the previous key had the same tag at this position, and skips the tag if so.
    */
   #isKnown(
-    place: number,
+    tagIndex: number,
     bytes: Buffer,
     { from, end }: { readonly from: number; readonly end: number },
   ): boolean {
     const last = this.#bytes;
-    const start = this.#starts[place] as number;
-    const to = from + (this.#ends[place] as number) - start;
-    if (to > end || (to < end && bytes[to] !== byte.comma)) return false;
+    const start = this.#starts[tagIndex] as number;
+    const to = from + (this.#ends[tagIndex] as number) - start;
+    if (to > end || (to < end && bytes[to] !== asciiCodes.comma)) return false;
     const shift = start - from;
     for (let i = from; i < to; i++) if (bytes[i] !== last[i + shift]) return false;
     this.#at = to;
@@ -74,9 +74,9 @@ export class FastTagParser {
 
   #parse(bytes: Buffer, from: number, end: number): Tag | undefined {
     const equals = endOfPart(bytes, from, end);
-    if (equals === end || equals === from || bytes[equals] !== byte.equals) return undefined;
+    if (equals === end || equals === from || bytes[equals] !== asciiCodes.equals) return undefined;
     const valueEnd = endOfPart(bytes, equals + 1, end);
-    if (valueEnd === equals + 1 || bytes[valueEnd] === byte.equals) return undefined;
+    if (valueEnd === equals + 1 || bytes[valueEnd] === asciiCodes.equals) return undefined;
     const key = binaryStringAt(bytes, from, equals);
     this.#at = valueEnd;
     return key === timeColumnName ? undefined : [key, binaryStringAt(bytes, equals + 1, valueEnd)];
@@ -86,6 +86,6 @@ export class FastTagParser {
 /** Returns the position of the next comma or equals sign, or `end`. */
 function endOfPart(bytes: Buffer, start: number, end: number): number {
   let i = start;
-  while (i < end && bytes[i] !== byte.comma && bytes[i] !== byte.equals) i++;
+  while (i < end && bytes[i] !== asciiCodes.comma && bytes[i] !== asciiCodes.equals) i++;
   return i;
 }

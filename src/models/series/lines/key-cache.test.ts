@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hashKey, SeriesKeyCache } from "./key-cache.ts";
-import type { HashedKey } from "./key-cache.ts";
+import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
+import type { HashedSeriesKey } from "./key-cache.ts";
 
-function keyOf(text: string, seed = 1): HashedKey {
+function keyOf(text: string, seed = 1): HashedSeriesKey {
   const bytes = Buffer.from(`xx${text}`);
   const end = bytes.length;
-  return { bytes, start: 2, end, hash: hashKey(bytes, 2, { end, seed }) };
+  return { bytes, start: 2, end, hash: hashSeriesKeyBytes(bytes, 2, { end, seed }) };
 }
 
 test("SeriesKeyCache finds added keys by their bytes and seed", () => {

@@ -5,7 +5,7 @@
  *
  *   bytes ─▶ hash table (open addressing) ─▶ entry: position of the key bytes, series, measurement
  */
-import { wordViewOf } from "./byte-words.ts";
+import { dataViewOfBytes } from "./byte-words.ts";
 import { copyToLargerArray } from "./batch-builder.ts";
 
 /**
@@ -24,15 +24,19 @@ export interface CachedSeriesEntry<M> {
 }
 
 /** Hashes a range of bytes. `seed` identifies the database. */
-export function hashKey(bytes: Uint8Array, start: number, { end, seed }: HashEnd): number {
+export function hashSeriesKeyBytes(
+  bytes: Uint8Array,
+  start: number,
+  { end, seed }: HashEnd,
+): number {
   let hash = initialHashOfSeed(seed);
   let i = start;
   for (; i + 4 <= end; i += 4) {
     const low = (bytes[i] as number) | ((bytes[i + 1] as number) << 8);
     const high = (bytes[i + 2] as number) | ((bytes[i + 3] as number) << 8);
-    hash = hashStep(hash, low | (high << 16));
+    hash = mixIntoHash(hash, low | (high << 16));
   }
-  for (; i < end; i++) hash = hashStep(hash, bytes[i] as number);
+  for (; i < end; i++) hash = mixIntoHash(hash, bytes[i] as number);
   return hash;
 }
 
@@ -45,7 +49,7 @@ interface HashEnd {
  * Mixes a word or a trailing byte into the hash. The step is reversible, so the same key never has
  * the same hash in two databases.
  */
-export function hashStep(hash: number, value: number): number {
+export function mixIntoHash(hash: number, value: number): number {
   const product = Math.imul(hash ^ value, 0x2c1b3c6d);
   return product ^ (product >>> 15);
 }
@@ -59,21 +63,21 @@ export class SeriesKeyCache<M> {
   #tables = newTables<M>();
   /** The buffer of the previous key, so that all keys of a request body share one DataView. */
   #bytes: Uint8Array = new Uint8Array(0);
-  #words = wordViewOf(this.#bytes);
+  #words = dataViewOfBytes(this.#bytes);
   /** The series id from the last successful find(). */
   seriesId = 0;
 
   /** Returns the key's measurement and sets `seriesId`. Returns undefined on a cache miss. */
-  find(key: HashedKey): M | undefined {
+  find(key: HashedSeriesKey): M | undefined {
     const table = this.#tableOf(key);
-    if (key.bytes !== this.#bytes) this.#words = wordViewOf((this.#bytes = key.bytes));
+    if (key.bytes !== this.#bytes) this.#words = dataViewOfBytes((this.#bytes = key.bytes));
     const measurement = table.find(key, this.#words);
     this.seriesId = table.seriesId;
     return measurement;
   }
 
   /** Adds a key after a cache miss. */
-  add(key: HashedKey, series: CachedSeriesEntry<M>): void {
+  add(key: HashedSeriesKey, series: CachedSeriesEntry<M>): void {
     this.#tableOf(key).add(key, series);
   }
 
@@ -81,7 +85,7 @@ export class SeriesKeyCache<M> {
     this.#tables = newTables();
   }
 
-  #tableOf({ hash }: HashedKey): AgingTable<M> {
+  #tableOf({ hash }: HashedSeriesKey): AgingTable<M> {
     return (this.#tables[hash >>> (32 - TABLE_BITS)] ??= new AgingTable());
   }
 }
@@ -99,7 +103,7 @@ class AgingTable<M> {
   seriesId = 0;
 
   /** Returns the key's measurement and sets `seriesId`. Returns undefined on a cache miss. */
-  find(key: HashedKey, words: DataView): M | undefined {
+  find(key: HashedSeriesKey, words: DataView): M | undefined {
     let entry = this.#young.find(key, words);
     if (entry >= 0) {
       this.seriesId = this.#young.seriesAt(entry);
@@ -113,7 +117,7 @@ class AgingTable<M> {
     return measurement;
   }
 
-  add(key: HashedKey, series: CachedSeriesEntry<M>): void {
+  add(key: HashedSeriesKey, series: CachedSeriesEntry<M>): void {
     if (!this.#young.hasCapacity(key.end - key.start)) {
       this.#old = this.#young;
       this.#young = new KeyTable();
@@ -123,7 +127,7 @@ class AgingTable<M> {
 }
 
 /** The position of a series key in a buffer, and its hash. The object is reused for each line. */
-export interface HashedKey {
+export interface HashedSeriesKey {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
@@ -138,7 +142,7 @@ class KeyTable<M> {
   #ends = new Uint32Array(128);
   #series = new Uint32Array(128);
   #arena = Buffer.allocUnsafe(4096);
-  #arenaWords = wordViewOf(this.#arena);
+  #arenaWords = dataViewOfBytes(this.#arena);
   readonly #measurements: M[] = [];
   #used = 0;
 
@@ -155,11 +159,11 @@ class KeyTable<M> {
   }
 
   /** Returns the entry index of a key, or -1 if the key is missing. */
-  find(key: HashedKey, words: DataView): number {
+  find(key: HashedSeriesKey, words: DataView): number {
     const { hash } = key;
     const slots = this.#slots;
     const mask = slots.length - 1;
-    for (let slot = spread(hash) & mask; ; slot = (slot + 1) & mask) {
+    for (let slot = mixHighBits(hash) & mask; ; slot = (slot + 1) & mask) {
       const entry = (slots[slot] as number) - 1;
       if (entry < 0) return -1;
       if (this.#hashes[entry] === hash && this.#isAt(entry, key, words)) return entry;
@@ -167,7 +171,7 @@ class KeyTable<M> {
   }
 
   add(
-    { bytes, start, end, hash }: HashedKey,
+    { bytes, start, end, hash }: HashedSeriesKey,
     { measurement, seriesId }: CachedSeriesEntry<M>,
   ): void {
     const entry = this.#measurements.length;
@@ -183,12 +187,12 @@ class KeyTable<M> {
 
   #put(entry: number, hash: number): void {
     const mask = this.#slots.length - 1;
-    let slot = spread(hash) & mask;
+    let slot = mixHighBits(hash) & mask;
     while (this.#slots[slot] !== 0) slot = (slot + 1) & mask;
     this.#slots[slot] = entry + 1;
   }
 
-  #isAt(entry: number, { start, end }: HashedKey, words: DataView): boolean {
+  #isAt(entry: number, { start, end }: HashedSeriesKey, words: DataView): boolean {
     const at = this.#starts[entry] as number;
     if ((this.#ends[entry] as number) - at !== end - start) return false;
     const arena = this.#arenaWords;
@@ -207,7 +211,7 @@ class KeyTable<M> {
       const arena = Buffer.allocUnsafe(Math.max(end, this.#arena.length * 2));
       this.#arena.copy(arena, 0, 0, this.#used);
       this.#arena = arena;
-      this.#arenaWords = wordViewOf(arena);
+      this.#arenaWords = dataViewOfBytes(arena);
     }
     this.#arena.set(key, this.#used);
     this.#used = end;
@@ -227,6 +231,6 @@ class KeyTable<M> {
 }
 
 /** Folds the high bits into the low bits, which are the weakest in a multiplicative hash. */
-function spread(hash: number): number {
+function mixHighBits(hash: number): number {
   return (hash ^ (hash >>> 15)) >>> 0;
 }

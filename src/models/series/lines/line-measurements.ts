@@ -1,17 +1,17 @@
 /** Lists the measurements in a line protocol body without decoding its points. */
 import {
-  byte,
-  endOfContent,
+  asciiCodes,
+  endOfLineContent,
   endOfLine,
   parseMeasurementName,
   scanLine,
   skipWhitespace,
 } from "./line-scan.ts";
-import { normalizeLines } from "./normalize-lines.ts";
+import { normalizeEncodingAndNewlines } from "./normalize-lines.ts";
 import { fromBinaryString } from "../index/series-tags.ts";
 
 /** Returns the distinct measurement names. Malformed lines are ignored. */
-export function measurementsOfLines(lines: Uint8Array): ReadonlySet<string> {
+export function distinctMeasurementsInLines(lines: Uint8Array): ReadonlySet<string> {
   const names = new Set<string>();
   for (const name of measurementOfEachLine(lines)) if (name !== undefined) names.add(name);
   return names;
@@ -22,13 +22,14 @@ export function measurementsOfLines(lines: Uint8Array): ReadonlySet<string> {
  */
 export function* measurementOfEachLine(lines: Uint8Array): Generator<string | undefined> {
   // Normalize as the writer does, so that the permission check and the writer see the same names.
-  const bytes = normalizeLines(lines);
+  const bytes = normalizeEncodingAndNewlines(lines);
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
-    const end = endOfContent(bytes, at, next);
+    const end = endOfLineContent(bytes, at, next);
     const start = skipWhitespace(bytes, at, end);
     at = next + 1;
-    const parts = start === end || bytes[start] === byte.hash ? "" : scanLine(bytes, start, end);
+    const parts =
+      start === end || bytes[start] === asciiCodes.hash ? "" : scanLine(bytes, start, end);
     yield typeof parts === "string"
       ? undefined
       : fromBinaryString(parseMeasurementName(bytes, parts));

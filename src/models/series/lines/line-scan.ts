@@ -11,7 +11,7 @@
 import { unescapeName, unescapeTag } from "./line-text.ts";
 import { percentDecodeName, percentEncodedKeyPrefix } from "./series-key.ts";
 
-export const byte = {
+export const asciiCodes = {
   tab: 9,
   newline: 10,
   return: 13,
@@ -50,7 +50,7 @@ export interface TagByteRanges {
 }
 
 /** The positions of the parts of a line. */
-export interface LineParts {
+export interface LineByteRanges {
   /** The series key: the measurement and tags, still escaped. */
   readonly key: ByteSpan;
   /** Whether the key is percent-encoded (see series-key.ts). */
@@ -63,7 +63,7 @@ export interface LineParts {
 }
 
 /** The maximum combined length of a series key and a field name. */
-export const KEY_BYTES_MAX = 65_535;
+export const SERIES_FIELD_KEY_BYTES_MAX = 65_535;
 /** The maximum number of fields in a line, which equals the limit for a measurement. */
 export const LINE_FIELDS_MAX = 65_535;
 /** The length of the separator that InfluxDB 1.x puts between a series key and a field name. */
@@ -78,36 +78,36 @@ const FLOAT_BYTES_SAFE = 26;
 
 /** Returns the position of the newline that ends the line at `start`, or `end` if there is none. */
 export function endOfLine(bytes: Buffer, start: number, end: number): number {
-  const newline = bytes.indexOf(byte.newline, start);
+  const newline = bytes.indexOf(asciiCodes.newline, start);
   const first = newline < 0 || newline > end ? end : newline;
-  if (first - start > KEY_BYTES_MAX) {
+  if (first - start > SERIES_FIELD_KEY_BYTES_MAX) {
     // For very long lines, native searches are much faster than the loop below.
     const line = bytes.subarray(start, first);
-    const mayContinue = line.includes(byte.quote) || line.at(-1) === byte.backslash;
+    const mayContinue = line.includes(asciiCodes.quote) || line.at(-1) === asciiCodes.backslash;
     if (first === end || !mayContinue) return first;
   }
   let isQuoted = false;
-  let isBehindKey = false;
+  let isAfterKey = false;
   let equals = 0;
   let commas = 0;
   for (let i = start; i < end; i++) {
     switch (bytes[i]) {
-      case byte.backslash:
+      case asciiCodes.backslash:
         if (i + 2 < end) i++;
         break;
-      case byte.space:
-        isBehindKey = true;
+      case asciiCodes.space:
+        isAfterKey = true;
         break;
-      case byte.equals:
-        if (isBehindKey && !isQuoted) equals++;
+      case asciiCodes.equals:
+        if (isAfterKey && !isQuoted) equals++;
         break;
-      case byte.comma:
-        if (isBehindKey && !isQuoted) commas++;
+      case asciiCodes.comma:
+        if (isAfterKey && !isQuoted) commas++;
         break;
-      case byte.quote:
-        if (isBehindKey && equals > commas) isQuoted = !isQuoted;
+      case asciiCodes.quote:
+        if (isAfterKey && equals > commas) isQuoted = !isQuoted;
         break;
-      case byte.newline:
+      case asciiCodes.newline:
         if (!isQuoted) return i;
         break;
       default:
@@ -117,11 +117,11 @@ export function endOfLine(bytes: Buffer, start: number, end: number): number {
 }
 
 /** Returns the end of a line without its line terminator. `next` is the result of endOfLine(). */
-export function endOfContent(bytes: Buffer, start: number, next: number): number {
+export function endOfLineContent(bytes: Buffer, start: number, next: number): number {
   // A quoted or escaped newline does not end a line, but is ignored if it is the last byte.
-  const end = next > start && bytes[next - 1] === byte.newline ? next - 1 : next;
+  const end = next > start && bytes[next - 1] === asciiCodes.newline ? next - 1 : next;
   // Strip the carriage return of a Windows line ending.
-  return end > start && bytes[end - 1] === byte.return ? end - 1 : end;
+  return end > start && bytes[end - 1] === asciiCodes.return ? end - 1 : end;
 }
 
 /** Returns the position of the first byte at or after `start` that is not whitespace. */
@@ -129,7 +129,7 @@ export function skipWhitespace(bytes: Buffer, start: number, end: number): numbe
   let i = start;
   for (; i < end; i++) {
     const code = bytes[i];
-    if (code !== byte.space && code !== byte.tab && code !== 0) break;
+    if (code !== asciiCodes.space && code !== asciiCodes.tab && code !== 0) break;
   }
   return i;
 }
@@ -138,13 +138,13 @@ export function skipWhitespace(bytes: Buffer, start: number, end: number): numbe
  * Returns the parts of a line, or an error message. The range must exclude leading whitespace and
  * the newline.
  */
-export function scanLine(bytes: Buffer, start: number, end: number): LineParts | string {
-  const isEncoded = bytes[start] === byte.comma && bytes[start + 1] === byte.percent;
+export function scanLine(bytes: Buffer, start: number, end: number): LineByteRanges | string {
+  const isEncoded = bytes[start] === asciiCodes.comma && bytes[start + 1] === asciiCodes.percent;
   const key = scanKey(bytes, isEncoded ? start + percentEncodedKeyPrefix.length : start, end);
   if (typeof key === "string") return key;
   if (hasDuplicate(bytes, key.tags, isEncoded)) return "duplicate tags";
   const keyBytes = key.end - start;
-  if (keyBytes > KEY_BYTES_MAX) return keyTooLong(keyBytes);
+  if (keyBytes > SERIES_FIELD_KEY_BYTES_MAX) return keyTooLong(keyBytes);
   const fieldsStart = skipWhitespace(bytes, key.end, end);
   const fieldsEnd = scanFields(bytes, fieldsStart, end);
   if (typeof fieldsEnd === "string") return fieldsEnd;
@@ -163,22 +163,23 @@ interface KeyParts {
 }
 
 function scanKey(bytes: Buffer, start: number, end: number): KeyParts | string {
-  if (start >= end || bytes[start] === byte.comma) return "missing measurement";
+  if (start >= end || bytes[start] === asciiCodes.comma) return "missing measurement";
   let i = start + 1;
   for (; ; i++) {
     if (i >= end) return "missing fields";
-    if (bytes[i - 1] === byte.backslash) continue;
-    if (bytes[i] === byte.comma || bytes[i] === byte.space) break;
+    if (bytes[i - 1] === asciiCodes.backslash) continue;
+    if (bytes[i] === asciiCodes.comma || bytes[i] === asciiCodes.space) break;
   }
   const measurement = { start, end: i };
   const tags: TagByteRanges[] = [];
-  while (bytes[i] === byte.comma) {
+  while (bytes[i] === asciiCodes.comma) {
     const tag = scanTag(bytes, i + 1, end);
     if (typeof tag === "string") return tag;
     tags.push(tag);
     i = tag.value.end;
     // Stop early: the key will be rejected as too long, and may have millions of further tags.
-    if (i - start > KEY_BYTES_MAX) return { end: endOfKey(bytes, i, end), measurement, tags: [] };
+    if (i - start > SERIES_FIELD_KEY_BYTES_MAX)
+      return { end: endOfKey(bytes, i, end), measurement, tags: [] };
   }
   return { end: i, measurement, tags };
 }
@@ -186,33 +187,33 @@ function scanKey(bytes: Buffer, start: number, end: number): KeyParts | string {
 /** Returns the position of the first unescaped space at or after `from`. */
 function endOfKey(bytes: Buffer, from: number, end: number): number {
   let i = from;
-  while (i < end && (bytes[i] !== byte.space || bytes[i - 1] === byte.backslash)) i++;
+  while (i < end && (bytes[i] !== asciiCodes.space || bytes[i - 1] === asciiCodes.backslash)) i++;
   return i;
 }
 
 function scanTag(bytes: Buffer, start: number, end: number): TagByteRanges | string {
-  const first = start < end ? bytes[start] : byte.space;
-  if (first === byte.space || first === byte.comma || first === byte.equals) {
+  const first = start < end ? bytes[start] : asciiCodes.space;
+  if (first === asciiCodes.space || first === asciiCodes.comma || first === asciiCodes.equals) {
     return "missing tag key";
   }
   let i = start + 1;
   for (; ; i++) {
     if (i >= end) return "missing tag value";
-    if (bytes[i - 1] === byte.backslash) continue;
-    if (bytes[i] === byte.space || bytes[i] === byte.comma) return "missing tag value";
-    if (bytes[i] === byte.equals) break;
+    if (bytes[i - 1] === asciiCodes.backslash) continue;
+    if (bytes[i] === asciiCodes.space || bytes[i] === asciiCodes.comma) return "missing tag value";
+    if (bytes[i] === asciiCodes.equals) break;
   }
   const key = { start, end: i };
   const valueStart = i + 1;
   if (valueStart >= end) return "missing tag value";
-  if (bytes[valueStart] === byte.comma || bytes[valueStart] === byte.space) {
+  if (bytes[valueStart] === asciiCodes.comma || bytes[valueStart] === asciiCodes.space) {
     return "missing tag value";
   }
   for (i = valueStart + 1; ; i++) {
     if (i >= end) return "missing fields";
-    if (bytes[i - 1] === byte.backslash) continue;
-    if (bytes[i] === byte.equals) return "invalid tag format";
-    if (bytes[i] === byte.comma || bytes[i] === byte.space) break;
+    if (bytes[i - 1] === asciiCodes.backslash) continue;
+    if (bytes[i] === asciiCodes.equals) return "invalid tag format";
+    if (bytes[i] === asciiCodes.comma || bytes[i] === asciiCodes.space) break;
   }
   return { key, value: { start: valueStart, end: i } };
 }
@@ -244,13 +245,13 @@ function scanFields(bytes: Buffer, start: number, end: number): number | string 
   let i = start;
   while (i < end) {
     const code = bytes[i];
-    if (code === byte.backslash && i + 1 < end) {
+    if (code === asciiCodes.backslash && i + 1 < end) {
       i += 2;
       continue;
     }
-    if (code === byte.quote && equals > commas) {
+    if (code === asciiCodes.quote && equals > commas) {
       isQuoted = !isQuoted;
-    } else if (code === byte.equals && !isQuoted) {
+    } else if (code === asciiCodes.equals && !isQuoted) {
       if (++equals > LINE_FIELDS_MAX) return `too many fields: expected at most ${LINE_FIELDS_MAX}`;
       const value = scanBareValue(bytes, i, end);
       if (typeof value === "string") return value;
@@ -258,9 +259,9 @@ function scanFields(bytes: Buffer, start: number, end: number): number | string 
         i = value;
         continue;
       }
-    } else if (code === byte.comma && !isQuoted) {
+    } else if (code === asciiCodes.comma && !isQuoted) {
       commas++;
-    } else if (code === byte.space && !isQuoted) {
+    } else if (code === asciiCodes.space && !isQuoted) {
       break;
     }
     i++;
@@ -275,46 +276,46 @@ function scanFields(bytes: Buffer, start: number, end: number): number | string 
  */
 function scanBareValue(bytes: Buffer, at: number, end: number): number | string {
   const before = bytes[at - 1];
-  const isKeyMissing = before === byte.space || before === byte.comma;
-  if (isKeyMissing && bytes[at - 2] !== byte.backslash) return "missing field key";
-  const first = at + 1 < end ? (bytes[at + 1] as number) : byte.space;
-  if (first === byte.space || first === byte.comma) return "missing field value";
-  if (first === byte.quote) return at;
+  const isKeyMissing = before === asciiCodes.space || before === asciiCodes.comma;
+  if (isKeyMissing && bytes[at - 2] !== asciiCodes.backslash) return "missing field key";
+  const first = at + 1 < end ? (bytes[at + 1] as number) : asciiCodes.space;
+  if (first === asciiCodes.space || first === asciiCodes.comma) return "missing field value";
+  if (first === asciiCodes.quote) return at;
   return startsNumber(first) ? scanNumber(bytes, at + 1, end) : scanBoolean(bytes, at + 1, end);
 }
 
 /** Matches digits, "." and "-", and also N and n so that NaN is reported as an invalid number. */
 function startsNumber(code: number): boolean {
-  return isNumeric(code) || code === byte.minus || code === 78 || code === 110;
+  return isNumeric(code) || code === asciiCodes.minus || code === 78 || code === 110;
 }
 
 function isNumeric(code: number): boolean {
-  return (code >= byte.zero && code <= byte.nine) || code === byte.dot;
+  return (code >= asciiCodes.zero && code <= asciiCodes.nine) || code === asciiCodes.dot;
 }
 
 const invalidNumber = "invalid number";
 
 /** Returns the end position of a number, or an error message. */
 export function scanNumber(bytes: Buffer, start: number, end: number): number | string {
-  let i = bytes[start] === byte.minus ? start + 1 : start;
+  let i = bytes[start] === asciiCodes.minus ? start + 1 : start;
   let digits = 0;
   let suffix = 0;
   let hasDot = false;
   let hasExponent = false;
   for (; i < end; i++) {
     const code = bytes[i] as number;
-    if (code === byte.comma || code === byte.space) break;
-    if ((code === byte.lowerI || code === byte.lowerU) && i > start && suffix === 0) {
+    if (code === asciiCodes.comma || code === asciiCodes.space) break;
+    if ((code === asciiCodes.lowerI || code === asciiCodes.lowerU) && i > start && suffix === 0) {
       suffix = code;
-    } else if (code === byte.dot) {
+    } else if (code === asciiCodes.dot) {
       if (hasDot) return invalidNumber;
       hasDot = true;
-    } else if ((code === byte.lowerE || code === byte.upperE) && i > start) {
+    } else if ((code === asciiCodes.lowerE || code === asciiCodes.upperE) && i > start) {
       hasExponent = true;
       digits++;
-    } else if (code === byte.plus || code === byte.minus) {
+    } else if (code === asciiCodes.plus || code === asciiCodes.minus) {
       const before = bytes[i - 1];
-      if (before !== byte.lowerE && before !== byte.upperE) return invalidNumber;
+      if (before !== asciiCodes.lowerE && before !== asciiCodes.upperE) return invalidNumber;
       digits++;
     } else if (isNumeric(code)) {
       digits++;
@@ -325,7 +326,7 @@ export function scanNumber(bytes: Buffer, start: number, end: number): number | 
   if (digits === 0) return invalidNumber;
   if (suffix !== 0) {
     if (hasDot || hasExponent || bytes[i - 1] !== suffix) return invalidNumber;
-    if (suffix === byte.lowerU) return checkUnsigned(bytes, start, i);
+    if (suffix === asciiCodes.lowerU) return checkUnsigned(bytes, start, i);
     return i - 1 - start > INTEGER_BYTES_SAFE ? checkInteger(bytes, start, i) : i;
   }
   const isUnsure = hasExponent || i - start > FLOAT_BYTES_SAFE;
@@ -348,7 +349,7 @@ function checkInteger(bytes: Buffer, start: number, end: number): number | strin
 
 /** Checks the range of an unsigned integer. `end` is the position after the suffix u. */
 function checkUnsigned(bytes: Buffer, start: number, end: number): number | string {
-  if (bytes[start] === byte.minus) return invalidNumber;
+  if (bytes[start] === asciiCodes.minus) return invalidNumber;
   if (end - 1 - start < UNSIGNED_MAX.length) return end;
   const text = binaryStringAt(bytes, start, end - 1);
   const digits = text.replace(/^0*/, "");
@@ -373,7 +374,7 @@ const BOOLEAN_BYTES_MAX = 5;
 
 function scanBoolean(bytes: Buffer, start: number, end: number): number | string {
   let i = start;
-  while (i < end && bytes[i] !== byte.comma && bytes[i] !== byte.space) i++;
+  while (i < end && bytes[i] !== asciiCodes.comma && bytes[i] !== asciiCodes.space) i++;
   const isKnown = i - start <= BOOLEAN_BYTES_MAX && booleans.has(binaryStringAt(bytes, start, i));
   return isKnown ? i : "invalid boolean";
 }
@@ -386,20 +387,20 @@ function checkFieldKeys(bytes: Buffer, keyBytes: number, fields: ByteSpan): stri
       return `invalid value: field-key=${bytes.toString("utf8", at, keyEnd)}`;
     }
     const size = keyBytes + FIELD_SEPARATOR_BYTES + keyEnd - at;
-    if (size > KEY_BYTES_MAX) return keyTooLong(size);
+    if (size > SERIES_FIELD_KEY_BYTES_MAX) return keyTooLong(size);
     at = endOfFieldValue(bytes, keyEnd + 1, fields.end) + 1;
   }
   return undefined;
 }
 
 function keyTooLong(size: number): string {
-  return `max key length exceeded: ${size} > ${KEY_BYTES_MAX}`;
+  return `max key length exceeded: ${size} > ${SERIES_FIELD_KEY_BYTES_MAX}`;
 }
 
 /** Returns the position of the equals sign that ends the field name at `start`. */
 export function endOfFieldKey(bytes: Buffer, start: number, end: number): number {
   let i = start;
-  while (i < end && !(bytes[i] === byte.equals && bytes[i - 1] !== byte.backslash)) i++;
+  while (i < end && !(bytes[i] === asciiCodes.equals && bytes[i - 1] !== asciiCodes.backslash)) i++;
   return i;
 }
 
@@ -408,12 +409,12 @@ export function endOfFieldValue(bytes: Buffer, start: number, end: number): numb
   let isQuoted = false;
   for (let i = start; i < end; i++) {
     const code = bytes[i];
-    if (code === byte.backslash) {
+    if (code === asciiCodes.backslash) {
       const next = i + 1 < end ? bytes[i + 1] : 0;
-      if (next === byte.quote || next === byte.backslash) i++;
-    } else if (code === byte.quote) {
+      if (next === asciiCodes.quote || next === asciiCodes.backslash) i++;
+    } else if (code === asciiCodes.quote) {
       isQuoted = !isQuoted;
-    } else if (code === byte.comma && !isQuoted) {
+    } else if (code === asciiCodes.comma && !isQuoted) {
       return i;
     }
   }
@@ -422,22 +423,25 @@ export function endOfFieldValue(bytes: Buffer, start: number, end: number): numb
 
 function scanTime(bytes: Buffer, start: number, end: number): ByteSpan | string {
   let i = start;
-  if (i < end && bytes[i] === byte.minus) i++;
-  for (; i < end && bytes[i] !== byte.space; i++) {
+  if (i < end && bytes[i] === asciiCodes.minus) i++;
+  for (; i < end && bytes[i] !== asciiCodes.space; i++) {
     const code = bytes[i] as number;
-    if (code < byte.zero || code > byte.nine) return "bad timestamp";
+    if (code < asciiCodes.zero || code > asciiCodes.nine) return "bad timestamp";
   }
   return { start, end: i };
 }
 
 /** Returns whether the range contains only spaces. */
 export function isBlank(bytes: Buffer, start: number, end: number): boolean {
-  for (let i = start; i < end; i++) if (bytes[i] !== byte.space) return false;
+  for (let i = start; i < end; i++) if (bytes[i] !== asciiCodes.space) return false;
   return true;
 }
 
 /** Returns the unescaped measurement name of a line, as a binary string. */
-export function parseMeasurementName(bytes: Buffer, { measurement, isEncoded }: LineParts): string {
+export function parseMeasurementName(
+  bytes: Buffer,
+  { measurement, isEncoded }: LineByteRanges,
+): string {
   const name = unescapeName(binaryStringAt(bytes, measurement.start, measurement.end));
   return isEncoded ? percentDecodeName(name) : name;
 }

@@ -2,17 +2,17 @@
  * The input of the line protocol writer: a request body, its destination and the report to fill.
  */
 import type { SeriesDatabase } from "../catalog/catalog.ts";
-import type { PointTime, Precision } from "../catalog/precision.ts";
+import type { PointTime, TimestampPrecision } from "../catalog/precision.ts";
 import type { RetentionPolicy } from "../catalog/retention-policy.ts";
 import type { WriteReport } from "./write-report.ts";
 
-export interface LineSource {
+export interface LineIngestInput {
   readonly bytes: Buffer;
   /** Whether the body contains invalid UTF-8. The affected lines are rejected. */
   readonly isForeign?: boolean;
   readonly database: SeriesDatabase;
   readonly policy: RetentionPolicy;
-  readonly precision: Precision;
+  readonly precision: TimestampPrecision;
   /** The time that is given to points without a timestamp. */
   readonly now: PointTime;
   /**

@@ -8,11 +8,11 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { BatchBuilder } from "./batch-builder.ts";
+import { WriteBatchBuilder } from "./batch-builder.ts";
 import { Catalog } from "../catalog/catalog.ts";
-import { fieldType } from "../columns/field-type.ts";
-import { LineWriter } from "./line-writer.ts";
-import { precisionOf } from "../catalog/precision.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
+import { LineProtocolIngester } from "./line-writer.ts";
+import { parsePrecisionName } from "../catalog/precision.ts";
 import { SeriesIndex } from "../index/series-index.ts";
 import { noCardinalityLimits } from "../index/series-limits.ts";
 import { WriteReport } from "./write-report.ts";
@@ -26,7 +26,7 @@ async function openReader(): Promise<Reader> {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const catalog = new Catalog(shard.tip);
   const index = new SeriesIndex(shard.tip);
-  const writer = new LineWriter({ catalog, index, max: noCardinalityLimits });
+  const writer = new LineProtocolIngester({ catalog, index, max: noCardinalityLimits });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const policy = catalog.requirePolicy(database);
   const read: Reader["read"] = (lines, precision = "n") => {
@@ -38,12 +38,12 @@ async function openReader(): Promise<Reader> {
       policy,
       report,
       oldest: undefined,
-      precision: precisionOf(precision),
+      precision: parsePrecisionName(precision),
       now: { seconds: 7, nanos: 8 },
     };
     const points: string[] = [];
     for (let at = 0; at < bytes.length;) {
-      const batch = new BatchBuilder();
+      const batch = new WriteBatchBuilder();
       const limits = { lines: 12, bytes: 1000, isOver: () => false };
       at = shard.run((tx) => writer.readSlice({ tx, source, batch }, at, limits));
       points.push(...pointsOf(batch));
@@ -53,14 +53,14 @@ async function openReader(): Promise<Reader> {
   return { shard, read };
 }
 
-function pointsOf(batch: BatchBuilder): string[] {
+function pointsOf(batch: WriteBatchBuilder): string[] {
   const points: string[] = [];
   for (let row = 0; row < batch.rows; row++) {
     const fields: string[] = [];
     const end = batch.fieldStart[row + 1] as number;
     for (let i = batch.fieldStart[row] as number; i < end; i++) {
       const value = batch.values[i] as number;
-      const isText = batch.fieldTypes[i] === fieldType.string;
+      const isText = batch.fieldTypes[i] === fieldTypeCodes.string;
       const shown = isText ? JSON.stringify(batch.texts[value]) : (batch.bigs.get(i) ?? value);
       const sign = Object.is(shown, -0) ? "-" : "";
       fields.push(`${batch.fieldIds[i]}:${batch.fieldTypes[i]}=${sign}${shown}`);
@@ -108,7 +108,7 @@ function withAnyConflict({ points, message }: ReturnType<Reader["read"]>) {
   return { points, message: message.replace(field, "$1") };
 }
 
-test("LineWriter gives the same result whether or not the lines' series are cached", async () => {
+test("LineProtocolIngester gives the same result whether or not the lines' series are cached", async () => {
   const { read } = await openReader();
   const precision = fc.constantFrom("n", "u", "ms", "s", "m", "h");
   fc.assert(
@@ -126,7 +126,7 @@ test("LineWriter gives the same result whether or not the lines' series are cach
   );
 });
 
-test("LineWriter gives the same result with Windows line endings", async () => {
+test("LineProtocolIngester gives the same result with Windows line endings", async () => {
   const { read } = await openReader();
   fc.assert(
     fc.property(fc.array(line, { maxLength: 8 }), (lines) => {
@@ -138,7 +138,7 @@ test("LineWriter gives the same result with Windows line endings", async () => {
   );
 });
 
-test("LineWriter rejects unparsable bytes without throwing", async () => {
+test("LineProtocolIngester rejects unparsable bytes without throwing", async () => {
   const { read } = await openReader();
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {

@@ -1,19 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { BatchBuilder } from "./batch-builder.ts";
+import { WriteBatchBuilder } from "./batch-builder.ts";
 import { Catalog } from "../catalog/catalog.ts";
-import { LineWriter } from "./line-writer.ts";
+import { LineProtocolIngester } from "./line-writer.ts";
 import { nanosecondPrecision } from "../catalog/precision.ts";
 import { SeriesIndex } from "../index/series-index.ts";
 import { noCardinalityLimits } from "../index/series-limits.ts";
 import { WriteReport } from "./write-report.ts";
 
-test("LineWriter rejects new series over the limit, but accepts existing series", async () => {
+test("LineProtocolIngester rejects new series over the limit, but accepts existing series", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const catalog = new Catalog(shard.tip);
   const index = new SeriesIndex(shard.tip);
-  const writer = new LineWriter({ catalog, index, max: { ...noCardinalityLimits, series: 3 } });
+  const writer = new LineProtocolIngester({
+    catalog,
+    index,
+    max: { ...noCardinalityLimits, series: 3 },
+  });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const write = (lines: string): string => {
     const report = new WriteReport();
@@ -27,7 +31,7 @@ test("LineWriter rejects new series over the limit, but accepts existing series"
       report,
     };
     const limits = { lines: 100, bytes: 1000, isOver: () => false };
-    shard.run((tx) => writer.readSlice({ tx, source, batch: new BatchBuilder() }, 0, limits));
+    shard.run((tx) => writer.readSlice({ tx, source, batch: new WriteBatchBuilder() }, 0, limits));
     return report.message ?? `ok ${report.stored}`;
   };
   const refused = "partial write: max-series-per-database limit exceeded: (3)";

@@ -10,20 +10,20 @@
  * limits.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { BatchBuilder } from "./batch-builder.ts";
+import type { WriteBatchBuilder } from "./batch-builder.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { FastLineParser } from "./fast-line-parser.ts";
 import type { SeriesKeyResolver } from "./fast-line-parser.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import { fieldType, fieldTypeName, isNumberType } from "../columns/field-type.ts";
-import { hashKey, SeriesKeyCache } from "./key-cache.ts";
-import type { HashedKey } from "./key-cache.ts";
+import { fieldTypeCodes, fieldTypeName, isNumberType } from "../columns/field-type.ts";
+import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
+import type { HashedSeriesKey } from "./key-cache.ts";
 import { invalidUtf8Message, appendLikelyCause } from "./parse-error-hints.ts";
-import type { LineSource } from "./line-source.ts";
-import type { LineParts, ByteSpan } from "./line-scan.ts";
+import type { LineIngestInput } from "./line-source.ts";
+import type { LineByteRanges, ByteSpan } from "./line-scan.ts";
 import {
-  byte,
-  endOfContent,
+  asciiCodes,
+  endOfLineContent,
   endOfFieldKey,
   endOfFieldValue,
   endOfLine,
@@ -48,18 +48,18 @@ import {
   createShardGroup,
   putGroupFieldIds,
 } from "../catalog/shard-groups.ts";
-import { SeriesLimits } from "../index/series-limits.ts";
+import { CardinalityLimiter } from "../index/series-limits.ts";
 import type { CardinalityLimits } from "../index/series-limits.ts";
 import type { Tag } from "../index/series-tags.ts";
-import { fromBinaryString, withRenamedValue } from "../index/series-tags.ts";
+import { fromBinaryString, applyTagValueRename } from "../index/series-tags.ts";
 import { exportParserMetadata } from "./cached-line-parser.ts";
 import type { LineParserMetadata } from "./cached-line-parser.ts";
 import { percentDecodeName } from "./series-key.ts";
 import { beyondRetentionMessage } from "./write-report.ts";
-import { FIELDS_MAX } from "../catalog/catalog.ts";
+import { MEASUREMENT_FIELDS_MAX } from "../catalog/catalog.ts";
 
 /** The limits of one slice of a request body. The slice ends when any of them is reached. */
-export interface ParseSliceLimits {
+export interface ParseTimeSliceLimits {
   readonly lines: number;
   readonly bytes: number;
   /** Called every few lines: returns whether the slice has taken long enough. */
@@ -73,7 +73,7 @@ const LINES_PER_TIME_CHECK = 64;
  */
 const GROUPS_MAX = 100_000;
 
-export interface LineWriterOptions {
+export interface LineProtocolIngesterOptions {
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
   readonly max: CardinalityLimits;
@@ -81,12 +81,12 @@ export interface LineWriterOptions {
 
 interface OpenSlice {
   readonly tx: Transaction;
-  readonly source: LineSource;
-  readonly batch: BatchBuilder;
+  readonly source: LineIngestInput;
+  readonly batch: WriteBatchBuilder;
 }
 
-export class LineWriter implements SeriesKeyResolver {
-  readonly limits: SeriesLimits;
+export class LineProtocolIngester implements SeriesKeyResolver {
+  readonly limits: CardinalityLimiter;
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
   readonly #keys = new SeriesKeyCache<MeasurementFieldLayout>();
@@ -105,17 +105,17 @@ export class LineWriter implements SeriesKeyResolver {
   /** The shard groups that gained fields in the current readSlice() call. */
   readonly #changed = new Map<ShardGroupFieldLayout, Measurement>();
 
-  constructor(options: LineWriterOptions) {
+  constructor(options: LineProtocolIngesterOptions) {
     this.#catalog = options.catalog;
     this.#index = options.index;
-    this.limits = new SeriesLimits(options);
+    this.limits = new CardinalityLimiter(options);
   }
 
   /**
    * Parses lines starting at `from` into the batch, within the operation that will store it.
    * Returns the start of the next slice, which is at or past the end of the body when done.
    */
-  readSlice(slice: OpenSlice, from: number, limits: ParseSliceLimits): number {
+  readSlice(slice: OpenSlice, from: number, limits: ParseTimeSliceLimits): number {
     this.#clearStaleCaches();
     const { source, batch, tx } = slice;
     const { bytes, report } = source;
@@ -149,7 +149,7 @@ export class LineWriter implements SeriesKeyResolver {
   }
 
   /** Exports the cached metadata for lines that this writer has already parsed. */
-  exportMetadata(source: LineSource): LineParserMetadata {
+  exportMetadata(source: LineIngestInput): LineParserMetadata {
     this.#clearStaleCaches();
     return exportParserMetadata(source, this.#keys);
   }
@@ -169,10 +169,10 @@ export class LineWriter implements SeriesKeyResolver {
     const { source, batch } = slice;
     const { bytes, report } = source;
     const next = endOfLine(bytes, from, bytes.length);
-    const end = endOfContent(bytes, from, next);
+    const end = endOfLineContent(bytes, from, next);
     const start = skipWhitespace(bytes, from, end);
     report.linesSeen++;
-    if (start === end || bytes[start] === byte.hash) return next + 1;
+    if (start === end || bytes[start] === asciiCodes.hash) return next + 1;
     const line = bytes.subarray(start, end);
     const foreign =
       source.isForeign === true ? invalidUtf8Message(line, report.linesSeen) : undefined;
@@ -203,7 +203,7 @@ export class LineWriter implements SeriesKeyResolver {
   }
 
   /** Adds the point of a line, or returns why it is dropped. */
-  #add(slice: OpenSlice, parts: LineParts, time: PointTime): string | undefined {
+  #add(slice: OpenSlice, parts: LineByteRanges, time: PointTime): string | undefined {
     const { source, batch } = slice;
     const { bytes } = source;
     const name = parseMeasurementName(bytes, parts);
@@ -219,7 +219,7 @@ export class LineWriter implements SeriesKeyResolver {
     const group = this.#groupOf(slice, shape, time.seconds);
     // Validate all fields before creating any, so that a rejected point creates no fields.
     if (exceedsFields(shape.measurement, fields)) {
-      return `too many fields: measurement "${fromBinaryString(name)}" can have at most ${FIELDS_MAX}`;
+      return `too many fields: measurement "${fromBinaryString(name)}" can have at most ${MEASUREMENT_FIELDS_MAX}`;
     }
     for (const field of fields) {
       const known = group.find(field.raw) ?? variantInGroup(shape, group, field.raw);
@@ -283,7 +283,7 @@ export class LineWriter implements SeriesKeyResolver {
     const { type } = field;
     const knownType = known?.type ?? type;
     const input = `input field "${fromBinaryString(unescapeName(field.raw))}"`;
-    const place = `${input} on measurement "${measurement.name}"`;
+    const context = `${input} on measurement "${measurement.name}"`;
     const name = fieldTypeName(type);
     const knownName = fieldTypeName(knownType);
     // A type conflict in a new shard group can fail the whole write. Exempt conflicts between
@@ -291,10 +291,10 @@ export class LineWriter implements SeriesKeyResolver {
     const areNumbers = isNumberType(type) && isNumberType(knownType);
     const isSet = measurement.fields[known?.id ?? -1]?.isSet === true;
     if (!areNumbers && !isSet && this.#newGroups.has(group.group.from)) {
-      const detail = `${place} is type ${knownName} and type ${name}`;
+      const detail = `${context} is type ${knownName} and type ${name}`;
       source.report.torn ??= { detail, newGroups: this.#newGroups };
     }
-    return `field type conflict: ${place} is type ${name}, already exists as type ${knownName}`;
+    return `field type conflict: ${context} is type ${name}, already exists as type ${knownName}`;
   }
 
   /**
@@ -321,13 +321,13 @@ export class LineWriter implements SeriesKeyResolver {
   }
 
   /** Implements `SeriesKeyResolver`: returns the cached field layout of a measurement. */
-  shapeOf({ database }: LineSource, name: string): MeasurementFieldLayout | undefined {
+  shapeOf({ database }: LineIngestInput, name: string): MeasurementFieldLayout | undefined {
     const measurement = this.#catalog.measurement(database, fromBinaryString(name));
     return measurement === undefined ? undefined : this.#shapes.get(measurement.id);
   }
 
   /** Implements `SeriesKeyResolver`: finds or creates the series of a key, or returns -1. */
-  seriesOf(key: HashedKey, shape: MeasurementFieldLayout, tagsStart: number): number {
+  seriesOf(key: HashedSeriesKey, shape: MeasurementFieldLayout, tagsStart: number): number {
     const slice = this.#slice as OpenSlice;
     const tags = this.#tags.read(slice.source.bytes, tagsStart, key.end);
     if (tags === undefined) return -1;
@@ -345,7 +345,11 @@ export class LineWriter implements SeriesKeyResolver {
   ): number | string {
     const { bytes, database } = slice.source;
     const seed = database.id;
-    const hashed = { bytes, ...key, hash: hashKey(bytes, key.start, { end: key.end, seed }) };
+    const hashed = {
+      bytes,
+      ...key,
+      hash: hashSeriesKeyBytes(bytes, key.start, { end: key.end, seed }),
+    };
     const known = this.#keys.find(hashed);
     if (known === shape) return this.#keys.seriesId;
     const series = this.#ensure(slice, shape, tags);
@@ -363,12 +367,12 @@ export class LineWriter implements SeriesKeyResolver {
     const { pending } = measurement;
     // While a tag value is being renamed, write to the series with the new value, because the old
     // series are being copied and must not change.
-    const wanted = pending?.kind === "rename value" ? withRenamedValue(tags, pending) : tags;
+    const wanted = pending?.kind === "rename value" ? applyTagValueRename(tags, pending) : tags;
     const found = this.#index.lookUp(tx, measurement.id, wanted);
     if (typeof found === "number") return found;
-    const place = { view: tx, database: source.database, measurement };
+    const context = { view: tx, database: source.database, measurement };
     source.report.newSeries++;
-    return this.limits.refusal(place, found) ?? this.#index.create(tx, found);
+    return this.limits.refusal(context, found) ?? this.#index.create(tx, found);
   }
 }
 
@@ -399,45 +403,46 @@ function variantInGroup(
 }
 
 function exceedsFields(measurement: Measurement, fields: readonly LineField[]): boolean {
-  const room = FIELDS_MAX - measurement.fields.length;
-  if (fields.length <= room) return false;
+  const remainingCapacity = MEASUREMENT_FIELDS_MAX - measurement.fields.length;
+  if (fields.length <= remainingCapacity) return false;
   const isNew = ({ raw }: LineField): boolean => {
     return measurement.field(fromBinaryString(unescapeName(raw))) === undefined;
   };
-  return fields.filter(isNew).length > room;
+  return fields.filter(isNew).length > remainingCapacity;
 }
 
 /** Returns whether a field accepts a value's type. Float fields also accept integers. */
 function acceptsType(known: FieldVariant | undefined, { type }: LineField): boolean {
   if (known === undefined || known.type === type) return true;
-  return known.type === fieldType.float && isNumberType(type);
+  return known.type === fieldTypeCodes.float && isNumberType(type);
 }
 
 function addValue(
-  batch: BatchBuilder,
+  batch: WriteBatchBuilder,
   { id, type }: CachedLineField,
   value: LineField["value"],
 ): void {
   if (typeof value === "string") batch.addText(id, value);
-  else if (typeof value === "bigint" && type !== fieldType.float) batch.addInteger(id, value, type);
+  else if (typeof value === "bigint" && type !== fieldTypeCodes.float)
+    batch.addInteger(id, value, type);
   else batch.addNumber(id, type, Number(value));
 }
 
 function typeOf(value: LineField["value"]): FieldType {
   switch (typeof value) {
     case "number":
-      return fieldType.float;
+      return fieldTypeCodes.float;
     case "bigint":
-      return fieldType.integer;
+      return fieldTypeCodes.integer;
     case "string":
-      return fieldType.string;
+      return fieldTypeCodes.string;
     default:
-      return fieldType.boolean;
+      return fieldTypeCodes.boolean;
   }
 }
 
 /** Returns the unescaped tags of a line as binary strings. */
-export function parseLineTags(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
+export function parseLineTags(bytes: Buffer, { tags, isEncoded }: LineByteRanges): Tag[] {
   const nameAt = ({ start, end }: ByteSpan): string => {
     const name = unescapeTag(binaryStringAt(bytes, start, end));
     return isEncoded ? percentDecodeName(name) : name;
@@ -455,7 +460,8 @@ export function parseLineFields(bytes: Buffer, { start, end }: ByteSpan): LineFi
     at = valueEnd + 1;
     if (keyEnd + 1 < valueEnd && unescapeName(raw) !== timeColumnName) {
       const value = valueOf(bytes, keyEnd + 1, valueEnd);
-      const type = bytes[valueEnd - 1] === byte.lowerU ? fieldType.unsigned : typeOf(value);
+      const type =
+        bytes[valueEnd - 1] === asciiCodes.lowerU ? fieldTypeCodes.unsigned : typeOf(value);
       fields.push({ raw, type, value });
     }
   }
@@ -465,20 +471,20 @@ export function parseLineFields(bytes: Buffer, { start, end }: ByteSpan): LineFi
 /** Parses a field value that scanLine() has already validated. */
 function valueOf(bytes: Buffer, start: number, end: number): LineField["value"] {
   const first = bytes[start] as number;
-  if (first === byte.quote) return unescapeString(bytes.toString("utf8", start + 1, end - 1));
-  if (first === byte.minus || first === byte.dot || first <= byte.nine) {
+  if (first === asciiCodes.quote) return unescapeString(bytes.toString("utf8", start + 1, end - 1));
+  if (first === asciiCodes.minus || first === asciiCodes.dot || first <= asciiCodes.nine) {
     const last = bytes[end - 1];
-    if (last === byte.lowerI || last === byte.lowerU)
+    if (last === asciiCodes.lowerI || last === asciiCodes.lowerU)
       return BigInt(binaryStringAt(bytes, start, end - 1));
     return Number(binaryStringAt(bytes, start, end));
   }
-  return first === byte.lowerT || first === byte.upperT;
+  return first === asciiCodes.lowerT || first === asciiCodes.upperT;
 }
 
 /** Returns the time of a line, or an error message. */
 export function parseLineTime(
-  source: Pick<LineSource, "bytes" | "now" | "precision">,
-  { time }: LineParts,
+  source: Pick<LineIngestInput, "bytes" | "now" | "precision">,
+  { time }: LineByteRanges,
   end: number,
 ): PointTime | string {
   if (time.start === time.end) return source.now;

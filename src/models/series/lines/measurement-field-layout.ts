@@ -5,7 +5,7 @@
  */
 import type { FieldType } from "../columns/field-type.ts";
 import type { Field, Measurement } from "../catalog/measurement.ts";
-import type { BatchBuilder } from "./batch-builder.ts";
+import type { WriteBatchBuilder } from "./batch-builder.ts";
 import type { ShardGroup } from "../catalog/shard-groups.ts";
 
 /** A field together with its raw (still escaped) name. */
@@ -45,7 +45,7 @@ export class ShardGroupFieldLayout {
   }
 
   /** Returns whether the group contains all fields of the batch's unfinished row. */
-  hasAll({ fieldIds, fieldStart, rows, fields }: BatchBuilder): boolean {
+  hasAll({ fieldIds, fieldStart, rows, fields }: WriteBatchBuilder): boolean {
     for (let i = fieldStart[rows] as number; i < fields; i++) {
       if (!this.ids.has(fieldIds[i] as number)) return false;
     }

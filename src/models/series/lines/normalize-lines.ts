@@ -6,16 +6,17 @@
  * only if the text has no newlines and begins with a valid line. Otherwise it is data.
  */
 import { normalizeToUtf8 } from "../../../base/plain-text.ts";
-import { byte, endOfContent, endOfLine, scanLine, skipWhitespace } from "./line-scan.ts";
+import { asciiCodes, endOfLineContent, endOfLine, scanLine, skipWhitespace } from "./line-scan.ts";
 
-export function normalizeLines(lines: Uint8Array): Buffer {
+export function normalizeEncodingAndNewlines(lines: Uint8Array): Buffer {
   const bytes = normalizeToUtf8(lines);
-  const first = bytes.indexOf(byte.return);
+  const first = bytes.indexOf(asciiCodes.return);
   // Leave the text unchanged if it has newlines, or no carriage return before its last byte. The
   // parser skips a final one itself.
-  if (first < 0 || first === bytes.length - 1 || bytes.includes(byte.newline)) return bytes;
+  if (first < 0 || first === bytes.length - 1 || bytes.includes(asciiCodes.newline)) return bytes;
   const plain = Buffer.from(bytes);
-  for (let at = first; at >= 0; at = plain.indexOf(byte.return, at + 1)) plain[at] = byte.newline;
+  for (let at = first; at >= 0; at = plain.indexOf(asciiCodes.return, at + 1))
+    plain[at] = asciiCodes.newline;
   return startsWithValidLine(plain) ? withQuotedReturns(plain) : bytes;
 }
 
@@ -23,10 +24,10 @@ export function normalizeLines(lines: Uint8Array): Buffer {
 function startsWithValidLine(bytes: Buffer): boolean {
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
-    const end = endOfContent(bytes, at, next);
+    const end = endOfLineContent(bytes, at, next);
     const start = skipWhitespace(bytes, at, end);
     at = next + 1;
-    if (start === end || bytes[start] === byte.hash) continue;
+    if (start === end || bytes[start] === asciiCodes.hash) continue;
     return typeof scanLine(bytes, start, end) !== "string";
   }
   return true;
@@ -36,9 +37,9 @@ function startsWithValidLine(bytes: Buffer): boolean {
 function withQuotedReturns(bytes: Buffer): Buffer {
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
-    let quoted = bytes.indexOf(byte.newline, at);
-    for (; quoted >= 0 && quoted < next; quoted = bytes.indexOf(byte.newline, quoted + 1)) {
-      bytes[quoted] = byte.return;
+    let quoted = bytes.indexOf(asciiCodes.newline, at);
+    for (; quoted >= 0 && quoted < next; quoted = bytes.indexOf(asciiCodes.newline, quoted + 1)) {
+      bytes[quoted] = asciiCodes.return;
     }
     at = next + 1;
   }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { RowShapeTable } from "./row-shape.ts";
+import { RowSchemaInterner } from "./row-shape.ts";
 
-test("RowShapeTable.of() distinguishes rows by measurement, fields and types", () => {
+test("RowSchemaInterner.of() distinguishes rows by measurement, fields and types", () => {
   const batch = seriesBatch([
     { seriesId: 1, time: 0n, fields: { 1: 1, 2: "x" } },
     { seriesId: 1, time: 0n, fields: { 1: 2, 2: "y" } },
@@ -12,14 +12,14 @@ test("RowShapeTable.of() distinguishes rows by measurement, fields and types", (
     { seriesId: 2, time: 0n, fields: { 1: 1 } },
     { seriesId: 1, time: 0n, fields: { 1: 3, 2: "x" } },
   ]);
-  const shapes = new RowShapeTable();
+  const shapes = new RowSchemaInterner();
   const numbers = Array.from({ length: batch.rows }, (_, row) => shapes.of(batch, row).number);
   assert.deepEqual(numbers, [0, 0, 1, 2, 3, 0]);
 });
 
-test("RowShape.indexOfField() returns the index of a field's value, or -1", () => {
+test("RowSchema.indexOfField() returns the index of a field's value, or -1", () => {
   const batch = seriesBatch([{ seriesId: 1, time: 0n, fields: { 3: 1, 9: true } }]);
-  const shape = new RowShapeTable().of(batch, 0);
+  const shape = new RowSchemaInterner().of(batch, 0);
   assert.deepEqual(
     [3, 9, 4].map((id) => shape.indexOfField(id)),
     [0, 1, -1],

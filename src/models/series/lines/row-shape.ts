@@ -2,11 +2,11 @@
  * The shape of a row is its ordered list of fields and their types. A client's rows have very few
  * distinct shapes, so each row stores only a shape number and its values.
  */
-import { fieldType } from "../columns/field-type.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-export class RowShape {
+export class RowSchema {
   readonly number: number;
   readonly measurementId: number;
   readonly fieldIds: Uint16Array;
@@ -15,13 +15,13 @@ export class RowShape {
   readonly isPlain: boolean;
   #sortedIds: readonly number[] | undefined;
 
-  constructor(number: number, row: RowShapeFields) {
+  constructor(number: number, row: RowSchemaFields) {
     this.number = number;
     this.measurementId = row.measurementId;
     this.fieldIds = row.fieldIds;
     this.types = row.types;
     this.isPlain = row.types.every((type) => {
-      return type === fieldType.float || type === fieldType.boolean;
+      return type === fieldTypeCodes.float || type === fieldTypeCodes.boolean;
     });
   }
 
@@ -40,25 +40,25 @@ export class RowShape {
     return this.fieldIds.lastIndexOf(fieldId);
   }
 
-  typeAt(place: number): FieldType {
-    return this.types[place] as FieldType;
+  typeAt(fieldIndex: number): FieldType {
+    return this.types[fieldIndex] as FieldType;
   }
 }
 
-export interface RowShapeFields {
+export interface RowSchemaFields {
   readonly measurementId: number;
   readonly fieldIds: Uint16Array;
   readonly types: Uint8Array;
 }
 
 /** Interns shapes and numbers them from 0. */
-export class RowShapeTable {
-  readonly all: RowShape[] = [];
-  readonly #byHash = new Map<number, RowShape[]>();
-  #last: RowShape | undefined;
+export class RowSchemaInterner {
+  readonly all: RowSchema[] = [];
+  readonly #byHash = new Map<number, RowSchema[]>();
+  #last: RowSchema | undefined;
 
   /** Returns the shape of a row of the batch, adding it if it is new. */
-  of(batch: WriteBatch, row: number): RowShape {
+  of(batch: WriteBatch, row: number): RowSchema {
     const last = this.#last;
     if (last !== undefined && isShapeOf(last, batch, row)) return last;
     const hash = hashOf(batch, row);
@@ -69,10 +69,10 @@ export class RowShapeTable {
     return shape;
   }
 
-  #add(batch: WriteBatch, row: number, known: RowShape[]): RowShape {
+  #add(batch: WriteBatch, row: number, known: RowSchema[]): RowSchema {
     const start = batch.fieldStart[row] as number;
     const end = batch.fieldStart[row + 1] as number;
-    const shape = new RowShape(this.all.length, {
+    const shape = new RowSchema(this.all.length, {
       measurementId: batch.measurementIds[row] as number,
       fieldIds: batch.fieldIds.slice(start, end),
       types: batch.fieldTypes.slice(start, end),
@@ -83,7 +83,7 @@ export class RowShapeTable {
   }
 }
 
-function isShapeOf(shape: RowShape, batch: WriteBatch, row: number): boolean {
+function isShapeOf(shape: RowSchema, batch: WriteBatch, row: number): boolean {
   const { fieldIds, types } = shape;
   const start = batch.fieldStart[row] as number;
   const count = (batch.fieldStart[row + 1] as number) - start;

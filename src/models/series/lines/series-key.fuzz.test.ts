@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { toBinaryString } from "../index/series-tags.ts";
-import { measurementsOfLines } from "./line-measurements.ts";
+import { distinctMeasurementsInLines } from "./line-measurements.ts";
 import { formatSeriesKey } from "./series-key.ts";
 
 const unit = fc.constantFrom(...'\\\\\\  ,="#%\n\r\t\0\ufeffa5Cé'.split(""), "😀");
@@ -17,7 +17,7 @@ test("formatSeriesKey() round-trips any names, and leaves other lines intact", a
     fc.asyncProperty(name, tagsOf, async (measurement, tags) => {
       const key = formatSeriesKey(measurement, tags);
       const lines = Buffer.from(`${key} s="a\nb" 1\n${key} s="c" 2\n${key} s="d" 3`);
-      assert.deepEqual([...measurementsOfLines(lines)], [measurement]);
+      assert.deepEqual([...distinctMeasurementsInLines(lines)], [measurement]);
       const { stored, message } = await writes.write({ database: "db", lines });
       assert.deepEqual([stored, message], [3, undefined]);
       const { id = -1 } = catalog.measurement(catalog.requireDatabase("db"), measurement) ?? {};

@@ -1,12 +1,12 @@
 /** Divides the rows of a batch among shards. */
-import { fieldType } from "../columns/field-type.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 /**
  * Copies the rows into one batch per shard, preserving their order. Rows for which `shardOf`
  * returns undefined are omitted.
  */
-export function splitBatch(
+export function splitBatchByShard(
   batch: WriteBatch,
   shardOf: (seriesId: number) => number | undefined,
 ): Map<number, WriteBatch> {
@@ -35,9 +35,9 @@ function partOf(batch: WriteBatch, rows: readonly number[]): WriteBatch {
     seconds[at] = batch.seconds[row] as number;
     nanos[at] = batch.nanos[row] as number;
   }
-  const ofRows = { measurementIds, seriesIds, seconds, nanos, fieldStart };
+  const rowColumns = { measurementIds, seriesIds, seconds, nanos, fieldStart };
   const fields = fieldsOf(batch, rows, fieldStart[count] as number);
-  return { policyId, windowHours, rows: count, ...ofRows, ...fields };
+  return { policyId, windowHours, rows: count, ...rowColumns, ...fields };
 }
 
 function fieldsOf(batch: WriteBatch, rows: readonly number[], count: number) {
@@ -55,7 +55,8 @@ function fieldsOf(batch: WriteBatch, rows: readonly number[], count: number) {
       const type = types[from] as number;
       fieldIds[to] = ids[from] as number;
       fieldTypes[to] = type;
-      values[to] = type === fieldType.string ? texts.push(batch.texts[value] as string) - 1 : value;
+      values[to] =
+        type === fieldTypeCodes.string ? texts.push(batch.texts[value] as string) - 1 : value;
       if (value !== value) bigs.set(to, batch.bigs.get(from) as bigint);
     }
   }

@@ -6,18 +6,20 @@ const FAULT_BYTES_MAX = 1024 * 1024;
 const LINE_SHOWN_MAX = 10_000;
 
 /** The maximum number of rejected lines whose positions are recorded. */
-const LINES_NOTED_MAX = 1000;
+const LINES_RECORDED_MAX = 1000;
 
 export const beyondRetentionMessage = "points beyond retention policy";
 
-/** A rejected line. Its positions refer to the request body after normalizeLines(). */
+/**
+ * A rejected line. Its positions refer to the request body after normalizeEncodingAndNewlines().
+ */
 export interface RefusedLine {
   readonly start: number;
   readonly end: number;
   readonly reason: string;
 }
 
-export interface NewGroupTypeConflict {
+export interface NewShardGroupTypeConflict {
   /** A message that names the field, its measurement and the conflicting types. */
   readonly detail: string;
   /**
@@ -46,7 +48,7 @@ export class WriteReport {
    * The first field with conflicting types in a newly created shard group. The first type wins and
    * the other points are dropped, unless the caller chooses to reject them all.
    */
-  torn: NewGroupTypeConflict | undefined;
+  torn: NewShardGroupTypeConflict | undefined;
   /** The first rejected lines, in input order. */
   readonly refusedLines: RefusedLine[] = [];
   /** If set, this array collects the lines that add a field to a shard group. */
@@ -62,7 +64,8 @@ export class WriteReport {
    * Records the position of a rejected line. The line is counted separately, by fault() or drop().
    */
   noteLine({ start, end }: Omit<RefusedLine, "reason">, reason: string): void {
-    if (this.refusedLines.length < LINES_NOTED_MAX) this.refusedLines.push({ start, end, reason });
+    if (this.refusedLines.length < LINES_RECORDED_MAX)
+      this.refusedLines.push({ start, end, reason });
   }
 
   /** Records a line that cannot be parsed. */

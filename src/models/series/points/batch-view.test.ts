@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pointsOf, seriesBatch } from "../../../../test/support/series-batch.ts";
-import { viewOfBatches } from "./batch-view.ts";
+import { createViewOverWriteBatches } from "./batch-view.ts";
 
-test("viewOfBatches() returns all points in time order, with their newest values", () => {
+test("createViewOverWriteBatches() returns all points in time order, with their newest values", () => {
   const first = seriesBatch([
     { seriesId: 1, time: 20n, fields: { 0: 1, 1: "old" } },
     { seriesId: 1, time: 10n, fields: { 0: 2 } },
@@ -12,7 +12,7 @@ test("viewOfBatches() returns all points in time order, with their newest values
     { seriesId: 1, time: 20n, fields: { 1: "new" } },
     { seriesId: 2, time: 10n, fields: { 0: 9 } },
   ]);
-  const view = viewOfBatches([first, second]);
+  const view = createViewOverWriteBatches([first, second]);
   const place = { policyId: 1, measurementId: 1, seriesId: 1 };
   const points = pointsOf(view.scan(place, [0, 1], { from: 0n, to: 100n }), [0, 1]);
   assert.deepEqual(points, [

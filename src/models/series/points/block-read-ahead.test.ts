@@ -3,13 +3,13 @@ import { test } from "node:test";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { BlockReadAhead } from "./block-read-ahead.ts";
 import { encodeBlock } from "./block.ts";
-import { fieldType } from "../columns/field-type.ts";
-import { blockKeyInWindow, blockWindowPrefix } from "../catalog/rows.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
+import { blockKeyInWindow, windowBlocksPrefix } from "../catalog/rows.ts";
 
 const at = { policyId: 1, startHour: 0 };
 const bytes = encodeBlock({
   offsets: Float64Array.of(5),
-  columns: [[1, { type: fieldType.float, values: Float64Array.of(2), present: undefined }]],
+  columns: [[1, { type: fieldTypeCodes.float, values: Float64Array.of(2), present: undefined }]],
   start: 0,
   end: 1,
 });
@@ -19,7 +19,7 @@ function storeOf(blocks: ReadonlyMap<number, number>): ReadView & { looks: numbe
   const rows: Row[] = [];
   for (const [seriesId, count] of blocks) {
     for (let first = 0; first < count; first++) {
-      const key = blockKeyInWindow(blockWindowPrefix(at), {
+      const key = blockKeyInWindow(windowBlocksPrefix(at), {
         seriesId,
         span: 0,
         first,

@@ -8,8 +8,8 @@
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { openStoredBlock } from "./block-rows.ts";
-import { windowBlocksRange, readBlockKey } from "../catalog/rows.ts";
-import type { WindowId } from "../catalog/rows.ts";
+import { windowBlocksKeyRange, readBlockKey } from "../catalog/rows.ts";
+import type { TimeWindowId } from "../catalog/rows.ts";
 
 /** The number of requests with ascending ids after which read-ahead starts. */
 const RISING_MIN = 8;
@@ -22,7 +22,7 @@ const BLOCKS_OF_SERIES_MAX = 8;
 
 export class BlockReadAhead {
   readonly #view: ReadView;
-  readonly #at: WindowId;
+  readonly #at: TimeWindowId;
   #last = 0;
   #rising = 0;
   #limit = ROWS_MIN;
@@ -32,7 +32,7 @@ export class BlockReadAhead {
   #end = 0;
   #used = 0;
 
-  constructor(view: ReadView, at: WindowId) {
+  constructor(view: ReadView, at: TimeWindowId) {
     this.#view = view;
     this.#at = at;
   }
@@ -68,9 +68,9 @@ export class BlockReadAhead {
 
   /** Prefetches rows. Returns false if the series have too many blocks for read-ahead to help. */
   #readFrom(seriesId: number): boolean {
-    const isOfUse = this.#end === 0 || this.#used * SPARSE_MAX >= this.#rows.length;
-    this.#limit = isOfUse ? Math.min(this.#limit * 2, ROWS_MAX) : ROWS_MIN;
-    const { start, end } = windowBlocksRange(this.#at, seriesId);
+    const isUseful = this.#end === 0 || this.#used * SPARSE_MAX >= this.#rows.length;
+    this.#limit = isUseful ? Math.min(this.#limit * 2, ROWS_MAX) : ROWS_MIN;
+    const { start, end } = windowBlocksKeyRange(this.#at, seriesId);
     const rows = [...this.#view.range(start, end, { limit: this.#limit })];
     const ids = new Set(rows.map(([key]) => readBlockKey(key).seriesId));
     const isDense = rows.length > ids.size * BLOCKS_OF_SERIES_MAX;

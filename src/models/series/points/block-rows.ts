@@ -5,28 +5,33 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { BLOCK_POINTS_MAX, BlockSource, encodeBlock, encodeSinglePointBlock } from "./block.ts";
+import {
+  BLOCK_POINTS_MAX,
+  BlockPointSource,
+  encodeBlock,
+  encodeSinglePointBlock,
+} from "./block.ts";
 import type { Column } from "../columns/column.ts";
 import type { HeadBuffer } from "./head.ts";
-import { MergedSource } from "./merged-source.ts";
+import { MergedPointSource } from "./merged-source.ts";
 import {
   deleteNewestPoint,
   hasNewestPoint,
-  POINTS_FOR_NEWEST_ROW_MIN,
+  POINTS_TO_CACHE_NEWEST_MIN,
   putNewestPoint,
   readNewestPoint,
 } from "./newest-point.ts";
-import type { SourceWithColumns } from "./newest-point.ts";
+import type { PointSourceWithColumns } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
 import {
-  allBlockDurationClasses,
+  allBlockDurationsMask,
   blockKeyInWindow,
-  blockRangesBetween,
-  blockWindowPrefix,
+  blockKeyRangesForTimeRange,
+  windowBlocksPrefix,
   readBlockKey,
   blockDurationClassOf,
 } from "../catalog/rows.ts";
-import type { WindowId } from "../catalog/rows.ts";
+import type { TimeWindowId } from "../catalog/rows.ts";
 import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import { readWindowStats, writeWindowStats } from "./window-stats.ts";
 import type { WindowStats } from "./window-stats.ts";
@@ -44,50 +49,50 @@ export const BLOCK_BYTES_PER_OPERATION = 512 * 1024;
 /** A block together with its row key. */
 export interface StoredBlock {
   readonly key: Key;
-  readonly source: BlockSource;
+  readonly source: BlockPointSource;
 }
 
-export interface SeriesWindow extends WindowId {
+export interface SeriesWindowId extends TimeWindowId {
   readonly seriesId: number;
 }
 
 /** Returns the blocks of a series in a window that may have points between `from` and `to`. */
 export function readBlocks(
   view: ReadView,
-  at: SeriesWindow,
+  at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): StoredBlock[] {
   const blocks: StoredBlock[] = [];
-  for (const { start, end } of blockRangesBetween(at, range)) {
+  for (const { start, end } of blockKeyRangesForTimeRange(at, range)) {
     for (const [key, bytes] of view.range(start, end)) blocks.push(openStoredBlock(key, bytes));
   }
   return blocks;
 }
 
 /** Returns the size in bytes of each block that readBlocks() would return. */
-export function blockSizes(
+export function readBlockByteSizes(
   view: ReadView,
-  at: SeriesWindow,
+  at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): number[] {
   const sizes: number[] = [];
-  for (const { start, end } of blockRangesBetween(at, range)) {
+  for (const { start, end } of blockKeyRangesForTimeRange(at, range)) {
     for (const [, bytes] of view.range(start, end)) sizes.push(bytes.length);
   }
   return sizes;
 }
 
 /** Returns the earliest-starting block that overlaps the range, or undefined if there is none. */
-export function firstBlock(
+export function readEarliestBlockInRange(
   view: ReadView,
-  at: SeriesWindow,
+  at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): PointSource | undefined {
   let first: PointSource | undefined;
-  // Starting at 1 or later makes blockRangesBetween() return a separate range for each class of
-  // block duration.
+  // Starting at 1 or later makes blockKeyRangesForTimeRange() return a separate range for each
+  // class of block duration.
   const from = Math.max(1, range.from);
-  for (const { start, end } of blockRangesBetween(at, { ...range, from })) {
+  for (const { start, end } of blockKeyRangesForTimeRange(at, { ...range, from })) {
     for (const [key, bytes] of view.range(start, end)) {
       const { source } = openStoredBlock(key, bytes);
       if (source.lastOffset < range.from) continue;
@@ -102,16 +107,16 @@ export function firstBlock(
  * Returns the latest start offset of the blocks that may overlap the range, or undefined if there
  * are none.
  */
-export function latestBlockStart(
+export function latestBlockStartOffset(
   view: ReadView,
-  at: SeriesWindow,
+  at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): number | undefined {
   let last: number | undefined;
-  // Starting at 1 or later makes blockRangesBetween() return a separate range for each class of
-  // block duration.
+  // Starting at 1 or later makes blockKeyRangesForTimeRange() return a separate range for each
+  // class of block duration.
   const from = Math.max(1, range.from);
-  for (const { start, end } of blockRangesBetween(at, { ...range, from })) {
+  for (const { start, end } of blockKeyRangesForTimeRange(at, { ...range, from })) {
     for (const [key] of view.range(start, end, { reverse: true, limit: 1 })) {
       last = Math.max(last ?? 0, readBlockKey(key).first);
     }
@@ -125,7 +130,7 @@ export function latestBlockStart(
  */
 export function readOverlappingBlocks(
   view: ReadView,
-  at: SeriesWindow,
+  at: SeriesWindowId,
   range: {
     readonly from: number;
     readonly to: number;
@@ -148,7 +153,7 @@ export function readOverlappingBlocks(
 }
 
 export function openStoredBlock(key: Key, bytes: Uint8Array): StoredBlock {
-  return { key, source: new BlockSource(bytes, readBlockKey(key)) };
+  return { key, source: new BlockPointSource(bytes, readBlockKey(key)) };
 }
 
 interface NewBlock {
@@ -162,7 +167,7 @@ interface NewBlock {
 /** Modifies the blocks of one window in one transaction. finish() then updates the statistics. */
 export class WindowBlockEditor {
   readonly #tx: Transaction;
-  readonly #window: WindowId;
+  readonly #window: TimeWindowId;
   readonly #prefix: Key;
   readonly #stats: WindowStats;
   #points = 0;
@@ -175,12 +180,12 @@ export class WindowBlockEditor {
   /** Whether this edit has written newest-point rows. */
   #hasNewest = false;
 
-  constructor(tx: Transaction, window: WindowId) {
+  constructor(tx: Transaction, window: TimeWindowId) {
     this.#tx = tx;
     this.#window = window;
     // Read before writing, because a read after many writes forces the transaction to sort them.
     this.#stats = readWindowStats(tx, window);
-    this.#prefix = blockWindowPrefix(window);
+    this.#prefix = windowBlocksPrefix(window);
   }
 
   /** The total size in bytes of the blocks written so far. */
@@ -197,7 +202,7 @@ export class WindowBlockEditor {
    * Writes the deduplicated in-memory points of one series as blocks, beginning at row `start`.
    * Writes at least one block, stops when the edit is full, and returns the first unwritten row.
    */
-  seal(seriesId: number, sealed: SourceWithColumns, start: number): number {
+  seal(seriesId: number, sealed: PointSourceWithColumns, start: number): number {
     if (start === 0) this.#updateNewestPoint(seriesId, sealed);
     const end = sealed.source.count;
     let next = start;
@@ -211,7 +216,7 @@ export class WindowBlockEditor {
    */
   put(seriesId: number, source: PointSource, rows: { start: number; end: number }): void {
     if (rows.start === rows.end) return;
-    const points = { source, columns: sourceColumns(source) };
+    const points = { source, columns: readPointSourceColumns(source) };
     for (let { start } = rows; start < rows.end;) {
       start = this.#putBlock(seriesId, points, { start, end: rows.end });
     }
@@ -220,7 +225,7 @@ export class WindowBlockEditor {
   /** Writes as many rows as fit in one block, and returns the first unwritten row. */
   #putBlock(
     seriesId: number,
-    { source, columns }: SourceWithColumns,
+    { source, columns }: PointSourceWithColumns,
     rows: { readonly start: number; readonly end: number },
   ): number {
     const offsets = source.offsets();
@@ -244,18 +249,18 @@ export class WindowBlockEditor {
     if (this.#mayHaveNewest()) deleteNewestPoint(this.#tx, this.#window, seriesId);
   }
 
-  #updateNewestPoint(seriesId: number, sealed: SourceWithColumns): void {
+  #updateNewestPoint(seriesId: number, sealed: PointSourceWithColumns): void {
     const at = { ...this.#window, seriesId };
     const { count, lastOffset: from } = sealed.source;
     const known = this.#mayHaveNewest() ? readNewestPoint(this.#tx, at, seriesId) : undefined;
-    if (known === undefined ? count < POINTS_FOR_NEWEST_ROW_MIN : known.lastOffset > from) return;
-    const range = { from, to: WINDOW_OFFSET_END_NS, spans: allBlockDurationClasses };
+    if (known === undefined ? count < POINTS_TO_CACHE_NEWEST_MIN : known.lastOffset > from) return;
+    const range = { from, to: WINDOW_OFFSET_END_NS, spans: allBlockDurationsMask };
     const others = known === undefined ? readBlocks(this.#tx, at, range) : [{ source: known }];
     const rivals = others.flatMap(({ source }) => (source.lastOffset >= from ? [source] : []));
     this.#hasNewest = true;
     if (rivals.length === 0) return putNewestPoint(this.#tx, at, sealed);
-    const source = new MergedSource([sealed.source, ...rivals]);
-    putNewestPoint(this.#tx, at, { source, columns: sourceColumns(source) });
+    const source = new MergedPointSource([sealed.source, ...rivals]);
+    putNewestPoint(this.#tx, at, { source, columns: readPointSourceColumns(source) });
   }
 
   #mayHaveNewest(): boolean {
@@ -328,7 +333,9 @@ export class WindowBlockEditor {
   }
 }
 
-export function sourceColumns(source: PointSource): readonly (readonly [number, Column])[] {
+export function readPointSourceColumns(
+  source: PointSource,
+): readonly (readonly [number, Column])[] {
   const columns: (readonly [number, Column])[] = [];
   for (const id of source.fieldIds()) {
     const column = source.column(id);

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { typeOfValue, valueAt } from "../../../../test/support/series-batch.ts";
 import type { TestValue } from "../../../../test/support/series-batch.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import { BLOCK_POINTS_MAX, BlockSource, encodeBlock } from "./block.ts";
+import { BLOCK_POINTS_MAX, BlockPointSource, encodeBlock } from "./block.ts";
 import type { Column } from "../columns/column.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 
@@ -80,11 +80,11 @@ function blockOf(fields: readonly Values[], time: { step: number; jitter: number
   return { bytes, offsets, count, all };
 }
 
-test("BlockSource reproduces the input of encodeBlock() bit for bit", () => {
+test("BlockPointSource reproduces the input of encodeBlock() bit for bit", () => {
   fc.assert(
     fc.property(fc.array(columns, { minLength: 1, maxLength: 4 }), times, (fields, time) => {
       const { bytes, offsets, count, all } = blockOf(fields, time);
-      const block = new BlockSource(bytes, { sequence: 1, first: 5000 });
+      const block = new BlockPointSource(bytes, { sequence: 1, first: 5000 });
       assert.deepEqual(block.offsets(), offsets);
       assert.equal(block.lastOffset, offsets.at(-1));
       for (const [id, column] of all.entries()) {
@@ -99,7 +99,7 @@ test("BlockSource reproduces the input of encodeBlock() bit for bit", () => {
   );
 });
 
-function checkSummary(block: BlockSource, id: number, values: Values): void {
+function checkSummary(block: BlockPointSource, id: number, values: Values): void {
   const summary = block.summary(id);
   const there = values.filter((value) => value !== undefined);
   if (there.length === 0) return assert.equal(summary, "absent");
@@ -115,7 +115,7 @@ function checkSummary(block: BlockSource, id: number, values: Values): void {
   );
 }
 
-test("BlockSource either decodes damaged bytes or throws CORRUPTION", () => {
+test("BlockPointSource either decodes damaged bytes or throws CORRUPTION", () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(fc.array(columns, { minLength: 1, maxLength: 3 }), damage, (fields, bytes) => {
@@ -126,7 +126,7 @@ test("BlockSource either decodes damaged bytes or throws CORRUPTION", () => {
         block[place] = byte;
       }
       try {
-        const source = new BlockSource(block, { sequence: 1, first: 5000 });
+        const source = new BlockPointSource(block, { sequence: 1, first: 5000 });
         assert.ok(source.count <= BLOCK_POINTS_MAX);
         source.offsets();
         for (const id of source.fieldIds()) source.column(id);

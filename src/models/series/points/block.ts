@@ -17,7 +17,7 @@
  * The first offset is stored in the row's key. Columns are decoded on demand.
  */
 import type { Column, PresenceFlags } from "../columns/column.ts";
-import { fieldType, isFieldType, isNumberType } from "../columns/field-type.ts";
+import { fieldTypeCodes, isFieldType, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import { decodeColumn, encodeColumn } from "../columns/column-codec.ts";
 import { encodeFloats } from "../columns/float-codec.ts";
@@ -40,7 +40,7 @@ const data = new SeriesByteWriter();
 const scaled = new Float64Array(BLOCK_POINTS_MAX);
 
 /** The input for a block: rows `start` to `end` (exclusive) of these columns. */
-export interface BlockPoints {
+export interface BlockEncoderInput {
   readonly offsets: Float64Array;
   /** The columns in ascending field id order. Each is as long as `offsets`. */
   readonly columns: readonly (readonly [fieldId: number, column: Column])[];
@@ -49,7 +49,7 @@ export interface BlockPoints {
 }
 
 /** Encodes a block. The returned bytes are valid until the next call. */
-export function encodeBlock(points: BlockPoints): Uint8Array {
+export function encodeBlock(points: BlockEncoderInput): Uint8Array {
   const { offsets, start, end } = points;
   const first = offsets[start] as number;
   directory.at = 0;
@@ -86,14 +86,14 @@ export function encodeSinglePointBlock(head: HeadBuffer, row: number): Uint8Arra
   for (const number of [1, 0, 0, ids.length]) directory.integer(number);
   let before = 0;
   for (const id of ids) {
-    const place = shape.indexOfField(id);
-    const type = shape.typeAt(place);
-    const value = head.value(head.valueOf(row, place));
+    const position = shape.indexOfField(id);
+    const type = shape.typeAt(position);
+    const value = head.value(head.valueOf(row, position));
     // Give up on non-numeric values and on NaN, which stands for an integer too large for a double.
     if (!isNumberType(type) || value !== value) return undefined;
     single[0] = value;
     const at = data.at;
-    if (type === fieldType.float) encodeFloats(data, single, 1);
+    if (type === fieldTypeCodes.float) encodeFloats(data, single, 1);
     else encodeIntegers(data, single, 1);
     directory.integer(id - before);
     directory.u8(type);
@@ -149,7 +149,7 @@ interface ColumnEntry {
 }
 
 /** Reads a stored block. Every method that decodes bytes throws CORRUPTION if they are damaged. */
-export class BlockSource implements PointSource {
+export class BlockPointSource implements PointSource {
   readonly sequence: number;
   readonly count: number;
   readonly firstOffset: number;
@@ -164,15 +164,15 @@ export class BlockSource implements PointSource {
   readonly #columns = new Map<number, Column>();
   #offsets: Float64Array | undefined;
 
-  constructor(bytes: Uint8Array, place: { readonly sequence: number; readonly first: number }) {
-    this.sequence = place.sequence;
+  constructor(bytes: Uint8Array, position: { readonly sequence: number; readonly first: number }) {
+    this.sequence = position.sequence;
     this.byteLength = bytes.length;
     this.#bytes = bytes;
-    this.firstOffset = place.first;
+    this.firstOffset = position.first;
     const reader = new SeriesByteReader(bytes);
     if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a block is not 1");
     this.count = reader.integerInRange(1, BLOCK_POINTS_MAX);
-    this.lastOffset = place.first + reader.integerInRange(0, DISTANCE_MAX);
+    this.lastOffset = position.first + reader.integerInRange(0, DISTANCE_MAX);
     const timesLength = reader.integerInRange(0, reader.left);
     this.#entries = readEntries(reader, this.count);
     this.#timesAt = reader.at;

@@ -8,7 +8,7 @@ import { testPoints } from "../../../../test/support/series-values.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import { SeriesByteWriter } from "../columns/series-bytes.ts";
-import { RowShapeTable } from "../lines/row-shape.ts";
+import { RowSchemaInterner } from "../lines/row-shape.ts";
 
 const far: fc.Arbitrary<TestPoint> = fc.record({
   seriesId: fc.integer({ min: 0, max: 0xffffffff }),
@@ -19,7 +19,7 @@ const far: fc.Arbitrary<TestPoint> = fc.record({
 
 function encode(points: readonly TestPoint[]): Buffer {
   const batch = seriesBatch(points, { policyId: 4_000_000_000, windowHours: 24 });
-  const shapes = new RowShapeTable();
+  const shapes = new RowSchemaInterner();
   const ofRows = points.map((_point, row) => shapes.of(batch, row));
   return Buffer.from(encodeChunk(new SeriesByteWriter(), batch, ofRows));
 }

@@ -13,17 +13,17 @@
  *
  * For the first row, the previous series, second, ns and shape are all 0.
  */
-import { fieldType, isFieldType } from "../columns/field-type.ts";
+import { fieldTypeCodes, isFieldType } from "../columns/field-type.ts";
 import type { SeriesByteWriter } from "../columns/series-bytes.ts";
 import {
   corruptPointsError,
-  NUMBER_BYTES_MAX,
+  ENCODED_NUMBER_BYTES_MAX,
   putBigInteger,
   putDouble,
   putInteger,
   SeriesByteReader,
 } from "../columns/series-bytes.ts";
-import type { RowShape, RowShapeFields } from "../lines/row-shape.ts";
+import type { RowSchema, RowSchemaFields } from "../lines/row-shape.ts";
 import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
@@ -33,7 +33,7 @@ const SAME_SHAPE = 2;
 const U32_MAX = 0xffffffff;
 const SECONDS_MAX = 9_223_372_037;
 /** The maximum size of a row header: flags, series, shape, seconds and nanoseconds. */
-const ROW_BYTES_MAX = 1 + 4 * NUMBER_BYTES_MAX;
+const ROW_BYTES_MAX = 1 + 4 * ENCODED_NUMBER_BYTES_MAX;
 /** The minimum size of a row. A chunk that claims more rows than could fit is damaged. */
 const ROW_BYTES_MIN = 2;
 
@@ -41,7 +41,7 @@ const ROW_BYTES_MIN = 2;
 export function encodeChunk(
   writer: SeriesByteWriter,
   batch: WriteBatch,
-  shapes: readonly RowShape[],
+  shapes: readonly RowSchema[],
 ): Buffer {
   writer.at = 0;
   const numbers = writeHeader(writer, batch, shapes);
@@ -51,8 +51,8 @@ export function encodeChunk(
   let nano = 0;
   let shapeNumber = 0;
   for (let row = 0; row < rows; row++) {
-    const shape = shapes[row] as RowShape;
-    writer.reserve(ROW_BYTES_MAX + shape.size * NUMBER_BYTES_MAX);
+    const shape = shapes[row] as RowSchema;
+    writer.reserve(ROW_BYTES_MAX + shape.size * ENCODED_NUMBER_BYTES_MAX);
     const { bytes } = writer;
     const isSameTime = seconds[row] === second && nanos[row] === nano;
     const number = numbers.get(shape) as number;
@@ -76,10 +76,10 @@ export function encodeChunk(
 function writeHeader(
   writer: SeriesByteWriter,
   batch: WriteBatch,
-  shapes: readonly RowShape[],
-): ReadonlyMap<RowShape, number> {
-  const numbers = new Map<RowShape, number>();
-  let last: RowShape | undefined;
+  shapes: readonly RowSchema[],
+): ReadonlyMap<RowSchema, number> {
+  const numbers = new Map<RowSchema, number>();
+  let last: RowSchema | undefined;
   for (const shape of shapes) {
     if (shape !== last && !numbers.has(shape)) numbers.set(shape, numbers.size);
     last = shape;
@@ -105,7 +105,7 @@ function writeHeader(
 function writeValues(
   writer: SeriesByteWriter,
   batch: WriteBatch,
-  row: { readonly shape: RowShape; readonly start: number },
+  row: { readonly shape: RowSchema; readonly start: number },
 ): void {
   const { types, size } = row.shape;
   const { values } = batch;
@@ -113,11 +113,11 @@ function writeValues(
   for (let i = 0; i < size; i++) {
     const value = values[row.start + i] as number;
     const type = types[i];
-    if (type === fieldType.float) at = putDouble(bytes, at, value);
-    else if (type === fieldType.string) {
+    if (type === fieldTypeCodes.float) at = putDouble(bytes, at, value);
+    else if (type === fieldTypeCodes.string) {
       writer.at = at;
       writer.text(batch.texts[value] as string);
-      writer.reserve((size - i) * NUMBER_BYTES_MAX);
+      writer.reserve((size - i) * ENCODED_NUMBER_BYTES_MAX);
       ({ bytes, at } = writer);
     } else if (value === value) at = putInteger(bytes, at, value);
     else at = putBigInteger(bytes, at, batch.bigs.get(row.start + i) as bigint);
@@ -141,7 +141,7 @@ export function decodeChunk(bytes: Uint8Array): WriteBatch {
 }
 
 /** Returns the id of the retention policy that a chunk's points belong to. */
-export function policyOfChunk(bytes: Uint8Array): number {
+export function readChunkPolicyId(bytes: Uint8Array): number {
   const reader = new SeriesByteReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a chunk is not 1");
   return reader.integerInRange(0, U32_MAX);
@@ -183,7 +183,7 @@ class DecodedBatch implements WriteBatch {
   }
 }
 
-function readShapes(reader: SeriesByteReader): readonly RowShapeFields[] {
+function readShapes(reader: SeriesByteReader): readonly RowSchemaFields[] {
   return Array.from({ length: reader.integerInRange(0, reader.left) }, () => {
     const measurementId = reader.integerInRange(0, U32_MAX);
     const size = reader.integerInRange(0, reader.left / 2);
@@ -202,7 +202,7 @@ function readShapes(reader: SeriesByteReader): readonly RowShapeFields[] {
 function readRows(
   reader: SeriesByteReader,
   batch: DecodedBatch,
-  shapes: readonly RowShapeFields[],
+  shapes: readonly RowSchemaFields[],
 ): void {
   let series = 0;
   let second = 0;
@@ -235,7 +235,7 @@ function readRows(
 function readValues(
   reader: SeriesByteReader,
   batch: DecodedBatch,
-  row: { readonly shape: RowShapeFields; readonly at: number },
+  row: { readonly shape: RowSchemaFields; readonly at: number },
 ): void {
   const { types, fieldIds } = row.shape;
   batch.fieldIds.set(fieldIds, row.at);
@@ -243,12 +243,12 @@ function readValues(
   for (let i = 0; i < types.length; i++) {
     const type = types[i];
     let value: number;
-    if (type === fieldType.float) value = reader.double();
-    else if (type === fieldType.string) value = batch.texts.push(reader.text()) - 1;
-    else if (type === fieldType.boolean) value = reader.integerInRange(0, 1);
+    if (type === fieldTypeCodes.float) value = reader.double();
+    else if (type === fieldTypeCodes.string) value = batch.texts.push(reader.text()) - 1;
+    else if (type === fieldTypeCodes.boolean) value = reader.integerInRange(0, 1);
     else {
       value = reader.integer();
-      if (type === fieldType.unsigned && !(value >= 0)) {
+      if (type === fieldTypeCodes.unsigned && !(value >= 0)) {
         // Unsigned values of 2^63 and above are stored with the bit pattern of a negative integer.
         batch.bigs.set(row.at + i, BigInt.asUintN(64, value < 0 ? BigInt(value) : reader.big));
         value = Number.NaN;

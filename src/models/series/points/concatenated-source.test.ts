@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Column } from "../columns/column.ts";
 import { combinePointSources } from "./concatenated-source.ts";
-import { MergedSource } from "./merged-source.ts";
+import { MergedPointSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
 
 /** Creates a source with one field and points at the offsets first, first + 1, and so on. */
@@ -43,6 +43,6 @@ test("combinePointSources() preserves missing values, and uses the newest type",
 
 test("combinePointSources() merges sources that overlap", () => {
   const joined = combinePointSources([source(1, 0, whole), source(2, 1, whole)]);
-  assert.ok(joined instanceof MergedSource);
+  assert.ok(joined instanceof MergedPointSource);
   assert.deepEqual([...(joined.column(1)?.values ?? [])], [1, 1, 2]);
 });

@@ -1,7 +1,7 @@
 /** Concatenates point sources that do not overlap, which is cheaper than merging them. */
 import type { Column } from "../columns/column.ts";
 import { isNumberType } from "../columns/field-type.ts";
-import { MergedSource } from "./merged-source.ts";
+import { MergedPointSource } from "./merged-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { PointSource } from "./point-source.ts";
 
@@ -10,13 +10,13 @@ export function combinePointSources(sources: readonly PointSource[]): PointSourc
   const sorted = sources.toSorted((a, b) => a.firstOffset - b.firstOffset);
   const isApart = sorted.every((source, i) => {
     const before = sorted[i - 1];
-    const isBehind = before === undefined || before.lastOffset < source.firstOffset;
-    return isBehind && !source.hasRepeats;
+    const startsAfterPrevious = before === undefined || before.lastOffset < source.firstOffset;
+    return startsAfterPrevious && !source.hasRepeats;
   });
-  return isApart ? new ConcatenatedSource(sorted) : new MergedSource(sources);
+  return isApart ? new ConcatenatedPointSource(sorted) : new MergedPointSource(sources);
 }
 
-class ConcatenatedSource implements PointSource {
+class ConcatenatedPointSource implements PointSource {
   readonly sequence: number;
   readonly count: number;
   readonly hasRepeats = false;

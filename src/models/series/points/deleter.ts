@@ -12,12 +12,12 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { WindowBlockEditor, readOverlappingBlocks } from "./block-rows.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound, upperBound } from "./bounds.ts";
-import { FilteredSource } from "./filtered-source.ts";
-import { MergedSource } from "./merged-source.ts";
+import { FilteredPointSource } from "./filtered-source.ts";
+import { MergedPointSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
-import { allBlockDurationClasses } from "../catalog/rows.ts";
-import type { WindowId } from "../catalog/rows.ts";
-import { scanSources, groupOverlappingSources } from "./scan.ts";
+import { allBlockDurationsMask } from "../catalog/rows.ts";
+import type { TimeWindowId } from "../catalog/rows.ts";
+import { scanPointSources, groupOverlappingSources } from "./scan.ts";
 import type { PointBatch } from "../columns/series-scan.ts";
 
 /** The maximum numbers of points and of series that one operation processes. */
@@ -33,8 +33,8 @@ export interface DeleteCondition {
 }
 
 /** The part of a delete that applies to one window. */
-export interface WindowDelete {
-  readonly window: WindowId;
+export interface WindowDeleteRequest {
+  readonly window: TimeWindowId;
   /** The affected series, in ascending order. */
   readonly seriesIds: Uint32Array;
   /** The inclusive range of time offsets to delete. */
@@ -51,12 +51,12 @@ export interface WindowDelete {
 
 /** Runs a delete in one window, step by step. */
 export class PointDeleter {
-  readonly #delete: WindowDelete;
+  readonly #delete: WindowDeleteRequest;
   #series = 0;
   #from: number;
   #removed = 0;
 
-  constructor(what: WindowDelete) {
+  constructor(what: WindowDeleteRequest) {
     this.#delete = what;
     this.#from = what.from;
   }
@@ -106,7 +106,7 @@ export class PointDeleter {
     from: number,
   ): { readonly removed: number; readonly next: number | undefined } {
     const { window, to, head } = this.#delete;
-    const range = { from, to, spans: allBlockDurationClasses, head };
+    const range = { from, to, spans: allBlockDurationsMask, head };
     const blocks = readOverlappingBlocks(at.tx, { ...window, seriesId }, range);
     const bySource = new Map<PointSource, StoredBlock>();
     for (const block of blocks) bySource.set(block.source, block);
@@ -138,13 +138,13 @@ export class PointDeleter {
     const { from, to, where, fieldIds } = this.#delete;
     const isInside = cluster.every((each) => each.firstOffset >= from && each.lastOffset <= to);
     const [only] = cluster as [PointSource];
-    const source = cluster.length === 1 ? only : new MergedSource(cluster);
+    const source = cluster.length === 1 ? only : new MergedPointSource(cluster);
     if (fieldIds !== undefined) return withoutFields(source, fieldIds);
     if (isInside && where === undefined) return { removed: source.count, sources: [] };
     const flags = this.#flags(source, seriesId);
     const removed = flags.reduce((sum, flag) => sum + flag, 0);
     if (removed === 0) return undefined;
-    return { removed, sources: [new FilteredSource(source, flags)] };
+    return { removed, sources: [new FilteredPointSource(source, flags)] };
   }
 
   /** Returns one flag per point, where 1 means that the point is deleted. */
@@ -156,7 +156,7 @@ export class PointDeleter {
     if (where === undefined) return flags.fill(1, at, upperBound(offsets, to));
     const { startHour } = window;
     const part = { startHour, from, to, descending: false, fieldIds: where.fieldIds };
-    for (const batch of scanSources([source], part)) {
+    for (const batch of scanPointSources([source], part)) {
       const matches = where.matches(batch, seriesId);
       for (let i = 0; i < batch.count; i++) flags[at++] = matches[i] === 1 ? 1 : 0;
     }
@@ -177,6 +177,6 @@ function withoutFields(source: PointSource, fieldIds: readonly number[]) {
       if (column.present?.[row] !== 0) isEmpty[row] = 0;
     }
   }
-  const rest = new FilteredSource(source, isEmpty, fieldIds);
+  const rest = new FilteredPointSource(source, isEmpty, fieldIds);
   return { removed: source.count - rest.count, sources: rest.count === 0 ? [] : [rest] };
 }

@@ -2,11 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { DropMarkers } from "./drop-markers.ts";
+import { DropMarkerRegistry } from "./drop-markers.ts";
 import { HeadBuffer } from "./head.ts";
-import type { HeadWindow } from "./head.ts";
+import type { HeadBufferTimeWindow } from "./head.ts";
 
-function headOf(sequence: number): { readonly head: HeadBuffer; readonly window: HeadWindow } {
+function headOf(sequence: number): {
+  readonly head: HeadBuffer;
+  readonly window: HeadBufferTimeWindow;
+} {
   const head = new HeadBuffer(sequence);
   head.append(seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: 1 } }]));
   const window = head.window(1, 0);
@@ -16,7 +19,7 @@ function headOf(sequence: number): { readonly head: HeadBuffer; readonly window:
 
 test("a drop applies only to heads up to its own, also after reloading", async () => {
   const { shard } = await openTestShard();
-  const drops = new DropMarkers();
+  const drops = new DropMarkerRegistry();
   const what = { head: 5, policyIds: [1, 2] };
   shard.run((tx) => {
     drops.put(tx, { ...what, startHour: 0, seriesIds: undefined });
@@ -26,7 +29,7 @@ test("a drop applies only to heads up to its own, also after reloading", async (
   const early = headOf(5);
   assert.ok(!drops.isWindowDurablyDropped(early.head, early.window));
   await shard.tipDurable();
-  const again = new DropMarkers();
+  const again = new DropMarkerRegistry();
   again.load(shard.tip);
   for (const each of [drops, again]) {
     assert.ok(each.isWindowDurablyDropped(early.head, early.window));

@@ -10,7 +10,7 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { HeadBuffer, HeadWindow } from "./head.ts";
+import type { HeadBuffer, HeadBufferTimeWindow } from "./head.ts";
 import { dropMarkerKey, dropMarkerPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { readKeyU48 } from "../../../base/key.ts";
 import type { DroppedPointsFilter } from "./sealer.ts";
@@ -43,7 +43,7 @@ interface KnownDrop extends DropMarker {
 }
 
 /** The drop markers whose points have not all been removed yet. */
-export class DropMarkers implements DroppedPointsFilter {
+export class DropMarkerRegistry implements DroppedPointsFilter {
   readonly #all = new Map<number, KnownDrop>();
   #next = 1;
 
@@ -52,14 +52,14 @@ export class DropMarkers implements DroppedPointsFilter {
     this.#next = 1;
     const { start, end } = prefixKeyRange(dropMarkerPrefix);
     for (const [key, bytes] of view.range(start, end)) {
-      this.#add(decodeDrop(readKeyU48(key, 2), bytes)).isDurable = true;
+      this.#add(decodeDropMarker(readKeyU48(key, 2), bytes)).isDurable = true;
     }
   }
 
   /** Stores a drop marker, which applies to heads up to `what.head`. */
   put(tx: Transaction, what: Omit<DropMarker, "number">): void {
     const drop = { ...what, number: this.#next++ };
-    tx.put(dropMarkerKey(drop.number), encodeDrop(drop));
+    tx.put(dropMarkerKey(drop.number), encodeDropMarker(drop));
     tx.onApplied(() => this.#add(drop));
     tx.onDurable(() => {
       const known = this.#all.get(drop.number);
@@ -85,12 +85,12 @@ export class DropMarkers implements DroppedPointsFilter {
     tx.onApplied(() => this.#all.delete(drop.number));
   }
 
-  window(head: HeadBuffer, window: HeadWindow): boolean {
+  window(head: HeadBuffer, window: HeadBufferTimeWindow): boolean {
     return this.#some(head, (drop) => coversWindow(drop, window));
   }
 
   /** Returns whether a durable marker covers the head's window. */
-  isWindowDurablyDropped(head: HeadBuffer, window: HeadWindow): boolean {
+  isWindowDurablyDropped(head: HeadBuffer, window: HeadBufferTimeWindow): boolean {
     return this.#some(head, (drop) => drop.isDurable && coversWindow(drop, window));
   }
 
@@ -113,12 +113,12 @@ export class DropMarkers implements DroppedPointsFilter {
   }
 }
 
-function coversWindow(drop: DropMarker, window: HeadWindow): boolean {
+function coversWindow(drop: DropMarker, window: HeadBufferTimeWindow): boolean {
   if (drop.seriesIds !== undefined || !drop.policyIds.includes(window.policyId)) return false;
   return drop.startHour === undefined || drop.startHour === window.startHour;
 }
 
-export function encodeDrop(drop: Omit<DropMarker, "number">): Uint8Array {
+export function encodeDropMarker(drop: Omit<DropMarker, "number">): Uint8Array {
   const writer = new SeriesByteWriter();
   writer.u8(FORMAT);
   writer.integer(drop.head);
@@ -140,7 +140,7 @@ export function encodeDrop(drop: Omit<DropMarker, "number">): Uint8Array {
   return writer.written();
 }
 
-export function decodeDrop(number: number, bytes: Uint8Array): DropMarker {
+export function decodeDropMarker(number: number, bytes: Uint8Array): DropMarker {
   const reader = new SeriesByteReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a drop is not 1");
   const head = reader.integerInRange(0, U32_MAX);

@@ -1,7 +1,12 @@
 /** Reads stored points as write batches, so that they can be copied to another shard. */
-import { HOUR_S, TIME_MAX, TIME_MIN, timeAtOffset } from "../catalog/series-time.ts";
-import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
-import { BatchBuilder } from "../lines/batch-builder.ts";
+import {
+  HOUR_SECONDS,
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+  windowOffsetToEpochNs,
+} from "../catalog/series-time.ts";
+import type { PointBatch, SeriesReadView } from "../columns/series-scan.ts";
+import { WriteBatchBuilder } from "../lines/batch-builder.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 /** A batch ends as soon as it reaches either of these limits. */
@@ -27,33 +32,33 @@ export interface ExportedBatch {
   readonly from: bigint;
 }
 
-export function exportPoints(view: SeriesView, request: ExportRequest): ExportedBatch {
+export function exportPoints(view: SeriesReadView, request: ExportRequest): ExportedBatch {
   const { policy, measurementId, seriesIds } = request;
   const fieldIds = Array.from({ length: request.fields }, (_, id) => id);
-  const batch = new BatchBuilder();
+  const batch = new WriteBatchBuilder();
   batch.begin(policy);
   let textBytes = 0;
   for (const [done, seriesId] of seriesIds.entries()) {
-    const range = { from: done === 0 ? request.from : TIME_MIN, to: TIME_MAX };
-    const place = { policyId: policy.id, measurementId, seriesId };
-    for (const points of view.scan(place, fieldIds, range)) {
+    const range = { from: done === 0 ? request.from : POINT_TIME_NS_MIN, to: POINT_TIME_NS_MAX };
+    const location = { policyId: policy.id, measurementId, seriesId };
+    for (const points of view.scan(location, fieldIds, range)) {
       const add = rowAdder(batch, points, fieldIds);
       for (const [row, offset] of points.offsets().entries()) {
         textBytes += add(row);
         const nanos = offset % SECOND_NS;
-        const seconds = points.startHour * HOUR_S + (offset - nanos) / SECOND_NS;
+        const seconds = points.startHour * HOUR_SECONDS + (offset - nanos) / SECOND_NS;
         batch.endRow({ measurementId, seriesId, seconds, nanos });
         const bytes = batch.fields * VALUE_BYTES + textBytes;
         if (batch.rows < PIECE_ROWS && bytes < PIECE_BYTES) continue;
-        return { batch, done, from: timeAtOffset(points.startHour, offset) + 1n };
+        return { batch, done, from: windowOffsetToEpochNs(points.startHour, offset) + 1n };
       }
     }
   }
-  return { batch, done: seriesIds.length, from: TIME_MIN };
+  return { batch, done: seriesIds.length, from: POINT_TIME_NS_MIN };
 }
 
 /** Returns a function that adds a row's values to `batch` and returns the length of its strings. */
-function rowAdder(batch: BatchBuilder, points: PointBatch, fieldIds: readonly number[]) {
+function rowAdder(batch: WriteBatchBuilder, points: PointBatch, fieldIds: readonly number[]) {
   const columns = fieldIds.flatMap((id) => {
     const column = points.column(id);
     return column === undefined ? [] : [{ id, ...column }];

@@ -3,7 +3,7 @@ import type { Column } from "../columns/column.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { PointSource } from "./point-source.ts";
 
-export class FilteredSource implements PointSource {
+export class FilteredPointSource implements PointSource {
   readonly sequence: number;
   readonly hasRepeats: boolean;
   readonly #source: PointSource;

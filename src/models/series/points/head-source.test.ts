@@ -4,19 +4,19 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { encodeBlock, encodeSinglePointBlock } from "./block.ts";
 import { HeadBuffer } from "./head.ts";
-import { HeadSource } from "./head-source.ts";
+import { HeadBufferPointSource } from "./head-source.ts";
 
-function sourceOf(points: readonly Omit<TestPoint, "seriesId">[]): HeadSource {
+function sourceOf(points: readonly Omit<TestPoint, "seriesId">[]): HeadBufferPointSource {
   const head = new HeadBuffer(3);
   head.append(seriesBatch(points.map((point) => ({ ...point, seriesId: 1 }))));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
-  const source = HeadSource.of(head, window, { seriesId: 1, end: head.rowCount });
+  const source = HeadBufferPointSource.of(head, window, { seriesId: 1, end: head.rowCount });
   assert.ok(source !== undefined);
   return source;
 }
 
-test("HeadSource sorts points by time, and keeps equal times in arrival order", () => {
+test("HeadBufferPointSource sorts points by time, and keeps equal times in arrival order", () => {
   const source = sourceOf([
     { time: 5n, fields: { 1: 1 } },
     { time: 3n, fields: { 1: 2 } },
@@ -28,7 +28,7 @@ test("HeadSource sorts points by time, and keeps equal times in arrival order", 
   assert.equal(source.sequence, 3);
 });
 
-test("HeadSource.column() has the type of the newest value and is absent for other fields", () => {
+test("HeadBufferPointSource.column() has the type of the newest value and is absent for other fields", () => {
   const source = sourceOf([
     { time: 1n, fields: { 1: 1.5, 2: true } },
     { time: 2n, fields: { 1: 7n } },
@@ -40,7 +40,7 @@ test("HeadSource.column() has the type of the newest value and is absent for oth
   assert.deepEqual(source.fieldIds(), [1, 2]);
 });
 
-test("HeadSource.column() holds 64-bit integers when one of them is not safe", () => {
+test("HeadBufferPointSource.column() holds 64-bit integers when one of them is not safe", () => {
   const source = sourceOf([
     { time: 1n, fields: { 1: 1n } },
     { time: 2n, fields: { 1: 2n ** 62n } },
@@ -55,7 +55,7 @@ test("encodeSinglePointBlock() encodes a point as a block if all its values are 
     const head = new HeadBuffer(3);
     head.append(seriesBatch([{ seriesId: 1, time: 5n, fields: each }]));
     const window = head.window(1, 0) ?? assert.fail();
-    const source = HeadSource.of(head, window, { seriesId: 1, end: 1 }) ?? assert.fail();
+    const source = HeadBufferPointSource.of(head, window, { seriesId: 1, end: 1 }) ?? assert.fail();
     const columns = source.fieldIds().flatMap((id) => {
       const column = source.column(id);
       return column === undefined ? [] : [[id, column] as const];
@@ -71,7 +71,7 @@ test("encodeSinglePointBlock() encodes a point as a block if all its values are 
   );
 });
 
-test("HeadSource keeps equal times in order when points arrive newest first", () => {
+test("HeadBufferPointSource keeps equal times in order when points arrive newest first", () => {
   const points = Array.from({ length: 400 }, (_, i) => {
     return { time: BigInt(200 - (i >> 1)), fields: { 1: i } };
   });

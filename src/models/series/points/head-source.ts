@@ -1,14 +1,14 @@
 /** Reads the points that a head holds for one series and window, sorted by time. */
 import type { Column } from "../columns/column.ts";
-import { fieldType, isNumberType } from "../columns/field-type.ts";
+import { fieldTypeCodes, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import type { HeadBuffer, HeadRowRange, HeadWindow } from "./head.ts";
+import type { HeadBuffer, HeadBufferRowRange, HeadBufferTimeWindow } from "./head.ts";
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
-import type { RowShape } from "../lines/row-shape.ts";
+import type { RowSchema } from "../lines/row-shape.ts";
 import { sortByTime } from "./sort-by-time.ts";
 
-export class HeadSource implements PointSource {
+export class HeadBufferPointSource implements PointSource {
   readonly sequence: number;
   readonly count: number;
   readonly hasRepeats: boolean;
@@ -16,7 +16,7 @@ export class HeadSource implements PointSource {
   readonly #rows: Int32Array;
   readonly #offsets: Float64Array;
   /** The shape that all rows share, or undefined if their shapes differ. */
-  readonly #shape: RowShape | undefined;
+  readonly #shape: RowSchema | undefined;
   #firstValues: Uint32Array | undefined;
 
   private constructor(head: HeadBuffer, rows: Int32Array) {
@@ -37,11 +37,11 @@ export class HeadSource implements PointSource {
   /** Returns a source for the series, or undefined if it has no points in the range. */
   static of(
     head: HeadBuffer,
-    window: HeadWindow,
-    part: HeadRowRange & { readonly seriesId: number },
-  ): HeadSource | undefined {
+    window: HeadBufferTimeWindow,
+    part: HeadBufferRowRange & { readonly seriesId: number },
+  ): HeadBufferPointSource | undefined {
     const rows = head.rowsOf(window, part.seriesId, part);
-    return rows.length === 0 ? undefined : new HeadSource(head, rows);
+    return rows.length === 0 ? undefined : new HeadBufferPointSource(head, rows);
   }
 
   get firstOffset(): number {
@@ -59,7 +59,7 @@ export class HeadSource implements PointSource {
   fieldIds(): readonly number[] {
     if (this.#shape !== undefined) return this.#shape.sortedIds;
     const ids = new Set<number>();
-    let last: RowShape | undefined;
+    let last: RowSchema | undefined;
     for (const row of this.#rows) {
       const shape = this.#head.shapeOf(row);
       if (shape !== last) for (const id of shape.fieldIds) ids.add(id);
@@ -72,25 +72,25 @@ export class HeadSource implements PointSource {
     const head = this.#head;
     const shape = this.#shape;
     if (shape !== undefined) {
-      const place = shape.indexOfField(fieldId);
-      if (place < 0) return undefined;
-      const column = this.#plainColumn(place, shape.typeAt(place));
+      const fieldIndex = shape.indexOfField(fieldId);
+      if (fieldIndex < 0) return undefined;
+      const column = this.#plainColumn(fieldIndex, shape.typeAt(fieldIndex));
       if (column !== undefined) return column;
     }
     const type = this.#typeOf(fieldId);
     if (type === undefined) return undefined;
     const column = new MutableColumn(type, this.count);
-    let last: RowShape | undefined;
-    let place = -1;
+    let last: RowSchema | undefined;
+    let fieldIndex = -1;
     for (let i = 0; i < this.count; i++) {
       const row = this.#rows[i] as number;
-      const ofRow = head.shapeOf(row);
-      if (ofRow !== last) {
-        place = ofRow.indexOfField(fieldId);
-        if (place >= 0 && ofRow.types[place] !== type) place = -1;
-        last = ofRow;
+      const rowSchema = head.shapeOf(row);
+      if (rowSchema !== last) {
+        fieldIndex = rowSchema.indexOfField(fieldId);
+        if (fieldIndex >= 0 && rowSchema.types[fieldIndex] !== type) fieldIndex = -1;
+        last = rowSchema;
       }
-      if (place >= 0) putValue(column, i, { head, number: head.valueOf(row, place) });
+      if (fieldIndex >= 0) putValue(column, i, { head, number: head.valueOf(row, fieldIndex) });
     }
     return column.finish();
   }
@@ -98,10 +98,10 @@ export class HeadSource implements PointSource {
   /**
    * The fast path for a numeric field that all points have. Returns undefined for unsafe integers.
    */
-  #plainColumn(place: number, type: FieldType): Column | undefined {
+  #plainColumn(fieldIndex: number, type: FieldType): Column | undefined {
     if (!isNumberType(type)) return undefined;
     this.#firstValues ??= this.#head.firstValuesOf(this.#rows);
-    const values = this.#head.valuesOf(this.#firstValues, place);
+    const values = this.#head.valuesOf(this.#firstValues, fieldIndex);
     return values === undefined ? undefined : { type, values, present: undefined };
   }
 
@@ -113,15 +113,15 @@ export class HeadSource implements PointSource {
   #typeOf(fieldId: number): FieldType | undefined {
     let newest = -1;
     let type: FieldType | undefined;
-    let last: RowShape | undefined;
-    let place = -1;
+    let last: RowSchema | undefined;
+    let fieldIndex = -1;
     for (const row of this.#rows) {
       const shape = this.#head.shapeOf(row);
-      if (shape !== last) place = shape.indexOfField(fieldId);
+      if (shape !== last) fieldIndex = shape.indexOfField(fieldId);
       last = shape;
-      if (place < 0 || row < newest) continue;
+      if (fieldIndex < 0 || row < newest) continue;
       newest = row;
-      type = shape.typeAt(place);
+      type = shape.typeAt(fieldIndex);
     }
     return type;
   }
@@ -133,7 +133,7 @@ function putValue(
   from: { readonly head: HeadBuffer; readonly number: number },
 ): void {
   const { head, number } = from;
-  if (column.type === fieldType.string) return column.setText(at, head.text(number));
+  if (column.type === fieldTypeCodes.string) return column.setText(at, head.text(number));
   const value = head.value(number);
   if (value === value) column.setNumber(at, value);
   else column.setBig(at, head.big(number));

@@ -18,11 +18,11 @@
  * Rows with the same series and time are not merged here. The later one wins when they are read.
  */
 import { assert, must } from "../../../base/assert.ts";
-import { fieldType } from "../columns/field-type.ts";
-import { windowOffsetOfSeconds, windowStartOfSeconds } from "../catalog/series-time.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
+import { windowOffsetFromSeconds, windowStartHourFromSeconds } from "../catalog/series-time.ts";
 import { NO_ROW, NewestRowBySeries } from "../index/newest-row-by-series.ts";
-import type { RowShape } from "../lines/row-shape.ts";
-import { RowShapeTable } from "../lines/row-shape.ts";
+import type { RowSchema } from "../lines/row-shape.ts";
+import { RowSchemaInterner } from "../lines/row-shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 const ROW_BITS = 13;
@@ -44,7 +44,7 @@ const ROW_SEGMENT_BYTES = 20 << ROW_BITS;
 const VALUE_SEGMENT_BYTES = 8 << VALUE_BITS;
 
 /** The series of one policy in one window. */
-export interface HeadWindow {
+export interface HeadBufferTimeWindow {
   readonly policyId: number;
   readonly startHour: number;
   readonly series: NewestRowBySeries;
@@ -54,19 +54,19 @@ export interface HeadWindow {
   readonly lateness: number;
 }
 
-interface MutableWindow extends HeadWindow {
+interface MutableWindow extends HeadBufferTimeWindow {
   latest: number;
   lateness: number;
 }
 
 /** Selects the rows before row `end` whose offsets are between `from` and `to`, inclusive. */
-export interface HeadRowRange {
+export interface HeadBufferRowRange {
   readonly end: number;
   readonly from?: number | undefined;
   readonly to?: number | undefined;
 }
 
-export interface HeadUndoState {
+export interface HeadBufferUndoState {
   readonly values: number;
   readonly texts: number;
   readonly textBytes: number;
@@ -77,7 +77,7 @@ export class HeadBuffer {
    * A number that increases with each head. For points with equal times, the higher number wins.
    */
   readonly sequence: number;
-  readonly #shapes = new RowShapeTable();
+  readonly #shapes = new RowSchemaInterner();
   readonly #rows: RowSegment[] = [];
   readonly #values: Float64Array[] = [];
   readonly #texts: string[] = [];
@@ -105,23 +105,23 @@ export class HeadBuffer {
     return bytes + this.#values.length * VALUE_SEGMENT_BYTES;
   }
 
-  windows(): Iterable<HeadWindow> {
+  windows(): Iterable<HeadBufferTimeWindow> {
     return this.#windows.values();
   }
 
-  window(policyId: number, startHour: number): HeadWindow | undefined {
+  window(policyId: number, startHour: number): HeadBufferTimeWindow | undefined {
     return this.#windows.get(windowKey(policyId, startHour));
   }
 
   /** Adds the rows of a batch and returns their shapes. */
-  append(batch: WriteBatch): readonly RowShape[] {
+  append(batch: WriteBatch): readonly RowSchema[] {
     const { rows, seconds, nanos, seriesIds, windowHours } = batch;
-    const shapes: RowShape[] = [];
+    const shapes: RowSchema[] = [];
     let window: MutableWindow | undefined;
     let startHour = Number.NaN;
     for (let row = 0; row < rows; row++) {
       const second = seconds[row] as number;
-      const start = windowStartOfSeconds(second, windowHours);
+      const start = windowStartHourFromSeconds(second, windowHours);
       if (start !== startHour || window === undefined) {
         window = this.#window(batch.policyId, start);
         startHour = start;
@@ -131,7 +131,7 @@ export class HeadBuffer {
       const number = this.#rowCount++;
       const segment = this.#segmentFor(number);
       const at = number & ROW_MASK;
-      const offset = windowOffsetOfSeconds(start, second, nanos[row] as number);
+      const offset = windowOffsetFromSeconds(start, second, nanos[row] as number);
       segment.offsets[at] = offset;
       const late = window.latest - offset;
       if (late < 0) window.latest = offset;
@@ -144,19 +144,19 @@ export class HeadBuffer {
   }
 
   /** Captures the current state so that undoAppend() can restore it. */
-  mark(): HeadUndoState {
+  mark(): HeadBufferUndoState {
     return { values: this.#valueCount, texts: this.#texts.length, textBytes: this.#textBytes };
   }
 
   /** Undoes the most recent append() of `batch`. `mark` must have been taken just before it. */
-  undoAppend(batch: WriteBatch, mark: HeadUndoState): void {
+  undoAppend(batch: WriteBatch, mark: HeadBufferUndoState): void {
     assert(this.#rowCount - batch.rows >= this.durableRows, "Durable points must not be undone");
     this.#valueCount = mark.values;
     this.#texts.length = mark.texts;
     this.#textBytes = mark.textBytes;
     for (let row = batch.rows - 1; row >= 0; row--) {
       const number = --this.#rowCount;
-      const start = windowStartOfSeconds(batch.seconds[row] as number, batch.windowHours);
+      const start = windowStartHourFromSeconds(batch.seconds[row] as number, batch.windowHours);
       const before = (this.#rows[number >>> ROW_BITS] as RowSegment).before[number & ROW_MASK];
       const window = this.#window(batch.policyId, start);
       window.series.exchange(batch.seriesIds[row] as number, before as number);
@@ -178,7 +178,7 @@ export class HeadBuffer {
   }
 
   /** Returns the shape that the rows share, or undefined if their shapes differ. */
-  commonShapeOf(rows: Int32Array): RowShape | undefined {
+  commonShapeOf(rows: Int32Array): RowSchema | undefined {
     let common = -1;
     for (let i = 0; i < rows.length; i++) {
       const row = rows[i] as number;
@@ -198,13 +198,14 @@ export class HeadBuffer {
   }
 
   /**
-   * Returns the number at position `place` of each row, or undefined if any is an unsafe integer.
+   * Returns the number at position `fieldIndex` of each row, or undefined if any is an unsafe
+   * integer.
    */
-  valuesOf(firsts: Uint32Array, place: number): Float64Array | undefined {
+  valuesOf(firsts: Uint32Array, fieldIndex: number): Float64Array | undefined {
     const values = new Float64Array(firsts.length);
     const segments = this.#values;
     for (let i = 0; i < firsts.length; i++) {
-      const number = (firsts[i] as number) + place;
+      const number = (firsts[i] as number) + fieldIndex;
       const value = (segments[number >>> VALUE_BITS] as Float64Array)[number & VALUE_MASK];
       if (value !== value) return undefined;
       values[i] = value as number;
@@ -212,15 +213,15 @@ export class HeadBuffer {
     return values;
   }
 
-  shapeOf(row: number): RowShape {
+  shapeOf(row: number): RowSchema {
     const { shapes } = this.#rows[row >>> ROW_BITS] as RowSegment;
-    return this.#shapes.all[shapes[row & ROW_MASK] as number] as RowShape;
+    return this.#shapes.all[shapes[row & ROW_MASK] as number] as RowSchema;
   }
 
-  /** Returns the index of a row's value at position `place`, for value(), text() and big(). */
-  valueOf(row: number, place: number): number {
+  /** Returns the index of a row's value at position `fieldIndex`, for value(), text() and big(). */
+  valueOf(row: number, fieldIndex: number): number {
     const { values } = this.#rows[row >>> ROW_BITS] as RowSegment;
-    return (values[row & ROW_MASK] as number) + place;
+    return (values[row & ROW_MASK] as number) + fieldIndex;
   }
 
   value(number: number): number {
@@ -236,7 +237,7 @@ export class HeadBuffer {
   }
 
   /** Returns the rows of a series in arrival order. */
-  rowsOf(window: HeadWindow, seriesId: number, range: HeadRowRange): Int32Array {
+  rowsOf(window: HeadBufferTimeWindow, seriesId: number, range: HeadBufferRowRange): Int32Array {
     const { end, from = 0, to = Number.POSITIVE_INFINITY } = range;
     const newest = this.#newestBefore(window.series.get(seriesId), end);
     // The time offset at which to stop going back through the series' rows: once a row is older,
@@ -255,7 +256,7 @@ export class HeadBuffer {
   }
 
   /** Returns the series' row if it has exactly one before row `end`, and NO_ROW otherwise. */
-  onlyRowOf(window: HeadWindow, seriesId: number, end: number): number {
+  onlyRowOf(window: HeadBufferTimeWindow, seriesId: number, end: number): number {
     const row = this.#newestBefore(window.series.get(seriesId), end);
     return row !== NO_ROW && this.#previousRow(row) === NO_ROW ? row : NO_ROW;
   }
@@ -263,7 +264,7 @@ export class HeadBuffer {
   /**
    * Returns the time offset of the series' last row before row `end`, or undefined if it has none.
    */
-  newestOffset(window: HeadWindow, seriesId: number, end: number): number | undefined {
+  newestOffset(window: HeadBufferTimeWindow, seriesId: number, end: number): number | undefined {
     const row = this.#newestBefore(window.series.get(seriesId), end);
     return row === NO_ROW ? undefined : this.offsetOf(row);
   }
@@ -297,7 +298,7 @@ export class HeadBuffer {
   }
 
   /** Stores a row's values, all in the same segment, and returns the index of the first. */
-  #addValues(batch: WriteBatch, row: number, shape: RowShape): number {
+  #addValues(batch: WriteBatch, row: number, shape: RowSchema): number {
     const { size } = shape;
     const start = batch.fieldStart[row] as number;
     let first = this.#valueCount;
@@ -319,13 +320,13 @@ export class HeadBuffer {
   #addOutOfLine(
     batch: WriteBatch,
     start: number,
-    row: { readonly shape: RowShape; readonly segment: Float64Array; readonly first: number },
+    row: { readonly shape: RowSchema; readonly segment: Float64Array; readonly first: number },
   ): void {
     const { shape, segment, first } = row;
     const at = first & VALUE_MASK;
     for (let i = 0; i < shape.size; i++) {
       const value = segment[at + i] as number;
-      if (shape.types[i] === fieldType.string) {
+      if (shape.types[i] === fieldTypeCodes.string) {
         const text = batch.texts[value] as string;
         segment[at + i] = this.#texts.push(text) - 1;
         this.#textBytes += text.length + TEXT_BYTES;

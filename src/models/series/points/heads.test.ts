@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
-import { DropMarkers } from "./drop-markers.ts";
-import { HeadList } from "./heads.ts";
+import { DropMarkerRegistry } from "./drop-markers.ts";
+import { HeadBufferManager } from "./heads.ts";
 
 const batch = seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: 1 } }]);
 
-test("HeadList freezes a head that is large and refuses writes when too many wait", async () => {
+test("HeadBufferManager freezes a head that is large and refuses writes when too many wait", async () => {
   const { shard } = await openTestShard();
   let frozen = 0;
-  const heads = new HeadList(shard, { bytesMax: 1, onFrozen: () => frozen++ });
-  heads.load(shard.tip, new DropMarkers());
+  const heads = new HeadBufferManager(shard, { bytesMax: 1, onFrozen: () => frozen++ });
+  heads.load(shard.tip, new DropMarkerRegistry());
   const write = () => shard.run((tx) => heads.write(tx, batch));
   for (let i = 0; i < 5; i++) write();
   assert.equal(frozen, 4);
@@ -24,16 +24,16 @@ test("HeadList freezes a head that is large and refuses writes when too many wai
   await shard.close();
 });
 
-test("HeadList reloads the written points from chunks, and continues in the newest head", async () => {
+test("HeadBufferManager reloads the written points from chunks, and continues in the newest head", async () => {
   const { shard } = await openTestShard();
-  const heads = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  heads.load(shard.tip, new DropMarkers());
+  const heads = new HeadBufferManager(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkerRegistry());
   shard.run((tx) => heads.write(tx, batch));
   heads.freeze();
   shard.run((tx) => heads.write(tx, batch));
   shard.run((tx) => heads.write(tx, batch));
-  const again = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  again.load(shard.tip, new DropMarkers());
+  const again = new HeadBufferManager(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  again.load(shard.tip, new DropMarkerRegistry());
   assert.deepEqual(
     again.all.map(({ sequence, durableRows }) => [sequence, durableRows]),
     [

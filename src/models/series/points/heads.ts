@@ -9,16 +9,16 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
-import type { DropMarkers } from "./drop-markers.ts";
+import type { DropMarkerRegistry } from "./drop-markers.ts";
 import { HeadBuffer } from "./head.ts";
 import {
-  chunkKey,
-  chunkPrefix,
+  pointChunkRowKey,
+  pointChunkRowPrefix,
   prefixKeyRange,
-  readChunkKey,
-  sealProgressKey,
+  decodePointChunkRowKey,
+  headSealProgressKey,
 } from "../catalog/rows.ts";
-import { readSealWatermark } from "./sealer.ts";
+import { readSealedHeadWatermark } from "./sealer.ts";
 import { SeriesByteWriter } from "../columns/series-bytes.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
@@ -26,12 +26,12 @@ import type { WriteBatch } from "../lines/write-batch.ts";
 const FROZEN_BACKPRESSURE = 2;
 const FROZEN_MAX = 4;
 
-export interface HeadListOptions {
+export interface HeadBufferManagerOptions {
   readonly bytesMax: number;
   readonly onFrozen: () => void;
 }
 
-export class HeadList {
+export class HeadBufferManager {
   readonly #bytesMax: number;
   readonly #onFrozen: () => void;
   readonly #writer = new SeriesByteWriter();
@@ -43,10 +43,10 @@ export class HeadList {
   readonly #shard: Pick<Shard, "nextIndex">;
   /** The log record of the newest chunk, and the number of chunks in that record. */
   #record = 0;
-  #place = 0;
+  #chunkIndex = 0;
 
   /** A head is frozen when it reaches `bytesMax`, and `onFrozen` is then called. */
-  constructor(shard: Pick<Shard, "nextIndex">, { bytesMax, onFrozen }: HeadListOptions) {
+  constructor(shard: Pick<Shard, "nextIndex">, { bytesMax, onFrozen }: HeadBufferManagerOptions) {
     this.#shard = shard;
     this.#bytesMax = bytesMax;
     this.#onFrozen = onFrozen;
@@ -81,11 +81,11 @@ export class HeadList {
   }
 
   /** Rebuilds the heads from chunk rows. `drops` must have been loaded from the same view. */
-  load(view: ReadView, drops: DropMarkers): void {
+  load(view: ReadView, drops: DropMarkerRegistry): void {
     const heads: HeadBuffer[] = [];
-    const { start, end } = prefixKeyRange(chunkPrefix);
+    const { start, end } = prefixKeyRange(pointChunkRowPrefix);
     for (const [key, bytes] of view.range(start, end)) {
-      const { head: sequence } = readChunkKey(key);
+      const { head: sequence } = decodePointChunkRowKey(key);
       let head = heads.at(-1);
       if (head?.sequence !== sequence) heads.push((head = new HeadBuffer(sequence)));
       head.append(decodeChunk(bytes));
@@ -93,10 +93,11 @@ export class HeadList {
     }
     const newest = heads.at(-1)?.sequence ?? 0;
     // A head accepts no writes once it is being sealed or a drop marker applies to it.
-    const isFrozen = view.get(sealProgressKey(newest)) !== undefined || drops.lastHead >= newest;
+    const isFrozen =
+      view.get(headSealProgressKey(newest)) !== undefined || drops.lastHead >= newest;
     if (newest === 0 || isFrozen) {
       const next = Math.max(newest, drops.lastHead) + 1;
-      heads.push(new HeadBuffer(Math.max(next, readSealWatermark(view).nextHead)));
+      heads.push(new HeadBuffer(Math.max(next, readSealedHeadWatermark(view).nextHead)));
     }
     this.#all = heads;
     this.endWaiting();
@@ -123,9 +124,9 @@ export class HeadList {
 
   #nextKey({ sequence: head }: HeadBuffer): Key {
     const record = this.#shard.nextIndex;
-    if (record !== this.#record) this.#place = 0;
+    if (record !== this.#record) this.#chunkIndex = 0;
     this.#record = record;
-    return chunkKey({ head, record, place: this.#place++ });
+    return pointChunkRowKey({ head, record, place: this.#chunkIndex++ });
   }
 
   /** Freezes the active head and starts a new one. Does nothing if the active head is empty. */

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { HeadBuffer } from "./head.ts";
-import { HeadSource } from "./head-source.ts";
-import { MergedSource } from "./merged-source.ts";
+import { HeadBufferPointSource } from "./head-source.ts";
+import { MergedPointSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
 
 type Fields = TestPoint["fields"];
@@ -14,12 +14,12 @@ function source(sequence: number, points: readonly (readonly [bigint, Fields])[]
   head.append(seriesBatch(points.map(([time, fields]) => ({ seriesId: 1, time, fields }))));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
-  const made = HeadSource.of(head, window, { seriesId: 1, end: head.rowCount });
+  const made = HeadBufferPointSource.of(head, window, { seriesId: 1, end: head.rowCount });
   assert.ok(made !== undefined);
   return made;
 }
 
-test("MergedSource lets the larger sequence win, field by field", () => {
+test("MergedPointSource lets the larger sequence win, field by field", () => {
   const old = source(1, [
     [1n, { 1: 1, 2: 1 }],
     [2n, { 1: 2 }],
@@ -32,7 +32,7 @@ test("MergedSource lets the larger sequence win, field by field", () => {
     [old, young],
     [young, old],
   ]) {
-    const merged = new MergedSource(order);
+    const merged = new MergedPointSource(order);
     assert.deepEqual([...merged.offsets()], [0, 1, 2]);
     assert.deepEqual([...(merged.column(1)?.values ?? [])], [10, 11, 2]);
     assert.deepEqual(merged.column(2)?.present, Uint8Array.of(0, 1, 0));
@@ -40,8 +40,8 @@ test("MergedSource lets the larger sequence win, field by field", () => {
   }
 });
 
-test("MergedSource lets the later of equal times inside a source win", () => {
-  const merged = new MergedSource([
+test("MergedPointSource lets the later of equal times inside a source win", () => {
+  const merged = new MergedPointSource([
     source(1, [
       [1n, { 1: 1, 2: 5 }],
       [1n, { 1: 2 }],
@@ -52,7 +52,10 @@ test("MergedSource lets the later of equal times inside a source win", () => {
   assert.deepEqual([...(merged.column(2)?.values ?? [])], [5]);
 });
 
-test("MergedSource hides values whose type differs from the newest type", () => {
-  const merged = new MergedSource([source(1, [[1n, { 1: 1.5 }]]), source(2, [[2n, { 1: "x" }]])]);
+test("MergedPointSource hides values whose type differs from the newest type", () => {
+  const merged = new MergedPointSource([
+    source(1, [[1n, { 1: 1.5 }]]),
+    source(2, [[2n, { 1: "x" }]]),
+  ]);
   assert.deepEqual(merged.column(1), { type: 3, values: ["", "x"], present: Uint8Array.of(0, 1) });
 });

@@ -18,7 +18,7 @@ interface Cursor {
   at: number;
 }
 
-export class MergedSource implements PointSource {
+export class MergedPointSource implements PointSource {
   readonly sequence: number;
   readonly hasRepeats = false;
   readonly #sources: readonly PointSource[];
@@ -123,7 +123,7 @@ function mergeInto(sources: readonly PointSource[], into: Entries): number {
     }
     if (next === Number.POSITIVE_INFINITY) return times;
     into.offsets[times] = next;
-    for (const cursor of active) entries = takeAll(cursor, next, { into, entries });
+    for (const cursor of active) entries = consumePointsAtOffset(cursor, next, { into, entries });
     into.starts[++times] = entries;
     if (active.some(isDone)) active = active.filter((cursor) => !isDone(cursor));
   }
@@ -139,7 +139,7 @@ function earliest(cursors: readonly Cursor[]): number {
 }
 
 /** Consumes the cursor's points at one time, and appends them to the entries in reverse order. */
-function takeAll(
+function consumePointsAtOffset(
   cursor: Cursor,
   offset: number,
   out: { readonly into: Entries; readonly entries: number },

@@ -15,8 +15,8 @@ import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound } from "./bounds.ts";
 import { combinePointSources } from "./concatenated-source.ts";
 import type { PointSource } from "./point-source.ts";
-import { allBlockDurationClasses, windowBlocksRange, readBlockKey } from "../catalog/rows.ts";
-import type { StoredWindow } from "./window-stats.ts";
+import { allBlockDurationsMask, windowBlocksKeyRange, readBlockKey } from "../catalog/rows.ts";
+import type { TimeWindowWithStats } from "./window-stats.ts";
 import { emptyWindowStats, readWindowStats, writeWindowStats } from "./window-stats.ts";
 
 /** The maximum numbers of points and of series that one operation processes. */
@@ -45,11 +45,11 @@ const ROWS_OF_SERIES = 256;
 
 /** Merges the blocks of one window, step by step. */
 export class BlockMerger {
-  readonly #window: StoredWindow;
+  readonly #window: TimeWindowWithStats;
   #series: number | undefined = 0;
 
   /** `window` must carry the window's current stored statistics. */
-  constructor(window: StoredWindow) {
+  constructor(window: TimeWindowWithStats) {
     this.#window = window;
   }
 
@@ -88,7 +88,7 @@ export class BlockMerger {
 
   /** Works like #mergeFrom(), but scans the rows, which is far faster for many small series. */
   #mergeSmall(tx: Transaction, edit: WindowBlockEditor, from: number): number | undefined {
-    const { start, end } = windowBlocksRange(this.#window, from);
+    const { start, end } = windowBlocksKeyRange(this.#window, from);
     let rows: Row[] = [];
     let seriesId = from;
     let read = 0;
@@ -108,7 +108,7 @@ export class BlockMerger {
   }
 
   #nextSeries(tx: Transaction, from: number): number | undefined {
-    const { start, end } = windowBlocksRange(this.#window, from);
+    const { start, end } = windowBlocksKeyRange(this.#window, from);
     for (const [key] of tx.range(start, end, { limit: 1 })) return readBlockKey(key).seriesId;
     return undefined;
   }
@@ -121,7 +121,7 @@ export class BlockMerger {
     const { dirtyFrom: from, dirtyTo: to } = this.#window.stats;
     // Search all classes of block duration, because the blocks that this merge has already written
     // may be in any of them.
-    const range = { from, to, spans: allBlockDurationClasses };
+    const range = { from, to, spans: allBlockDurationsMask };
     const blocks = readBlocks(tx, { ...this.#window, seriesId }, range);
     let points = 0;
     for (const group of groupBlocksToMerge(blocks)) {
@@ -178,7 +178,9 @@ export function groupBlocksToMerge(blocks: readonly StoredBlock[]): StoredBlock[
     end = Math.max(end, source.lastOffset);
   }
   groups.push(group);
-  return groups.filter((each) => each.length > 1 && takePart(each).bytes <= PART_BYTES_MAX);
+  return groups.filter(
+    (each) => each.length > 1 && selectLeadingBlocks(each).bytes <= PART_BYTES_MAX,
+  );
 }
 
 /**
@@ -189,7 +191,7 @@ function rewrite(
   seriesId: number,
   group: readonly StoredBlock[],
 ): boolean {
-  const { blocks, cut } = takePart(group);
+  const { blocks, cut } = selectLeadingBlocks(group);
   for (const block of blocks) edit.remove(block);
   const merged = combinePointSources(blocks.map(({ source }) => source));
   edit.put(seriesId, merged, { start: 0, end: lowerBound(merged.offsets(), cut) });
@@ -201,7 +203,7 @@ function rewrite(
 }
 
 /** Selects the first blocks of a group, which contain all of the group's points before `cut`. */
-function takePart(group: readonly StoredBlock[]): {
+function selectLeadingBlocks(group: readonly StoredBlock[]): {
   readonly blocks: readonly StoredBlock[];
   readonly bytes: number;
   readonly cut: number;

@@ -4,11 +4,11 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
-import { WindowBlockEditor, sourceColumns, readBlocks } from "./block-rows.ts";
+import { WindowBlockEditor, readPointSourceColumns, readBlocks } from "./block-rows.ts";
 import { HeadBuffer } from "./head.ts";
-import { HeadSource } from "./head-source.ts";
-import { POINTS_FOR_NEWEST_ROW_MIN, readNewestPoint } from "./newest-point.ts";
-import { allBlockDurationClasses } from "../catalog/rows.ts";
+import { HeadBufferPointSource } from "./head-source.ts";
+import { POINTS_TO_CACHE_NEWEST_MIN, readNewestPoint } from "./newest-point.ts";
+import { allBlockDurationsMask } from "../catalog/rows.ts";
 
 const at = { policyId: 1, startHour: 0, seriesId: 4 };
 const second = 1_000_000_000n;
@@ -29,11 +29,11 @@ function seal(
   head.append(seriesBatch(rows));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
-  const source = HeadSource.of(head, window, { seriesId: 4, end: count });
+  const source = HeadBufferPointSource.of(head, window, { seriesId: 4, end: count });
   assert.ok(source !== undefined);
   shard.run((tx) => {
     const edit = new WindowBlockEditor(tx, at);
-    edit.seal(4, { source, columns: sourceColumns(source) }, 0);
+    edit.seal(4, { source, columns: readPointSourceColumns(source) }, 0);
     edit.finishSeal(true);
   });
 }
@@ -49,7 +49,7 @@ function newest({ shard }: TestShard): unknown {
 
 test("the newest-point row is correct in whatever order points are sealed", async () => {
   const parts = await openTestShard();
-  seal(parts, 1, { from: 0, count: POINTS_FOR_NEWEST_ROW_MIN - 1, field: 0 });
+  seal(parts, 1, { from: 0, count: POINTS_TO_CACHE_NEWEST_MIN - 1, field: 0 });
   assert.equal(newest(parts), undefined, "few points are as soon read");
   seal(parts, 2, { from: 10, count: 10, field: 0 });
   assert.deepEqual(newest(parts), [19, { 0: 2 }]);
@@ -72,7 +72,7 @@ test("the newest point is found in the blocks after its row was deleted", async 
   assert.equal(newest(parts), undefined);
   seal(parts, 2, { from: 10, count: 10, field: 0 });
   assert.deepEqual(newest(parts), [29, { 0: 1 }]);
-  const range = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationClasses };
+  const range = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
   assert.equal(readBlocks(parts.shard.tip, at, range).length, 2, "blocks are apart from it");
   await parts.shard.close();
 });

@@ -14,11 +14,11 @@ import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { BlockSource, encodeBlock } from "./block.ts";
+import { BlockPointSource, encodeBlock } from "./block.ts";
 import type { Column } from "../columns/column.ts";
 import type { PointSource } from "./point-source.ts";
-import { blockWindowPrefix } from "../catalog/rows.ts";
-import type { WindowId } from "../catalog/rows.ts";
+import { windowBlocksPrefix } from "../catalog/rows.ts";
+import type { TimeWindowId } from "../catalog/rows.ts";
 import { SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 
@@ -26,7 +26,7 @@ import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
  * The minimum number of points that a series needs in the in-memory head to get a newest-point row.
  * With fewer, its blocks are just as fast to read.
  */
-export const POINTS_FOR_NEWEST_ROW_MIN = 4;
+export const POINTS_TO_CACHE_NEWEST_MIN = 4;
 
 const noSeries = encodeKeyU32(0);
 const U32_MAX = 0xffffffff;
@@ -35,7 +35,7 @@ const row = new SeriesByteWriter();
 /** Returns the newest point in the series' blocks, or undefined if it is not recorded. */
 export function readNewestPoint(
   view: ReadView,
-  at: WindowId,
+  at: TimeWindowId,
   seriesId: number,
 ): PointSource | undefined {
   const bytes = view.get(newestKey(at, seriesId));
@@ -43,19 +43,19 @@ export function readNewestPoint(
   const reader = new SeriesByteReader(bytes);
   const sequence = reader.integerInRange(0, U32_MAX);
   const first = reader.integerInRange(0, WINDOW_OFFSET_END_NS);
-  return new BlockSource(bytes.subarray(reader.at), { sequence, first });
+  return new BlockPointSource(bytes.subarray(reader.at), { sequence, first });
 }
 
 /** Returns whether the series has a newest-point row in the window. */
-export function hasNewestPoint(view: ReadView, at: WindowId, seriesId: number): boolean {
+export function hasNewestPoint(view: ReadView, at: TimeWindowId, seriesId: number): boolean {
   return view.get(newestKey(at, seriesId)) !== undefined;
 }
 
 /** Stores the last point of a source, which must have no duplicate times, as the newest point. */
 export function putNewestPoint(
   tx: Transaction,
-  at: WindowId & { readonly seriesId: number },
-  { source, columns }: SourceWithColumns,
+  at: TimeWindowId & { readonly seriesId: number },
+  { source, columns }: PointSourceWithColumns,
 ): void {
   const { count, sequence, lastOffset } = source;
   row.at = 0;
@@ -66,15 +66,15 @@ export function putNewestPoint(
   tx.put(newestKey(at, at.seriesId), row.written());
 }
 
-export interface SourceWithColumns {
+export interface PointSourceWithColumns {
   readonly source: PointSource;
   readonly columns: readonly (readonly [fieldId: number, column: Column])[];
 }
 
-export function deleteNewestPoint(tx: Transaction, at: WindowId, seriesId: number): void {
+export function deleteNewestPoint(tx: Transaction, at: TimeWindowId, seriesId: number): void {
   tx.delete(newestKey(at, seriesId));
 }
 
-function newestKey(at: WindowId, seriesId: number): Key {
-  return blockWindowPrefix(at) + noSeries + encodeKeyU32(seriesId);
+function newestKey(at: TimeWindowId, seriesId: number): Key {
+  return windowBlocksPrefix(at) + noSeries + encodeKeyU32(seriesId);
 }

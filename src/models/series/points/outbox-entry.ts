@@ -9,16 +9,16 @@
  *              new write, but this shard's part of an outbox entry
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
+import { encodeJsonBytes, decodeJsonBytes } from "../catalog/catalog-rows.ts";
 import { forwardedChunkMarkerKey } from "../catalog/rows.ts";
 import { corruptPointsError, SeriesByteWriter } from "../columns/series-bytes.ts";
-import { RowShapeTable } from "../lines/row-shape.ts";
+import { RowSchemaInterner } from "../lines/row-shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
-import { decodeDrop, encodeDrop } from "./drop-markers.ts";
+import { decodeDropMarker, encodeDropMarker } from "./drop-markers.ts";
 import type { PointDropScope } from "./drop-markers.ts";
-import { fromStoredRemoval, toStoredRemoval } from "./removal-note.ts";
-import type { PointRemoval, StoredRemoval } from "./removal-note.ts";
+import { fromStoredPointRemoval, toStoredPointRemoval } from "./removal-note.ts";
+import type { PointRemoval, StoredPointRemoval } from "./removal-note.ts";
 
 const POINTS = 0;
 const DROP = 1;
@@ -34,12 +34,12 @@ const writer = new SeriesByteWriter();
 
 export function encodeOutboxEntry(entry: OutboxEntry): Buffer {
   const after = (kind: number, bytes: Uint8Array) => Buffer.concat([Buffer.of(kind), bytes]);
-  if (entry.kind === "drop") return after(DROP, encodeDrop({ ...entry.dropped, head: 0 }));
+  if (entry.kind === "drop") return after(DROP, encodeDropMarker({ ...entry.dropped, head: 0 }));
   if (entry.kind === "removals") {
-    return after(REMOVALS, jsonBytes(entry.removals.map(toStoredRemoval)));
+    return after(REMOVALS, encodeJsonBytes(entry.removals.map(toStoredPointRemoval)));
   }
   const { batch } = entry;
-  const table = new RowShapeTable();
+  const table = new RowSchemaInterner();
   const shapes = Array.from({ length: batch.rows }, (_, row) => table.of(batch, row));
   return after(POINTS, encodeChunk(writer, batch, shapes));
 }
@@ -49,9 +49,12 @@ export function decodeOutboxEntry(value: Uint8Array): OutboxEntry {
   const kind = value[0];
   const rest = value.subarray(1);
   if (kind === POINTS) return { kind: "points", batch: decodeChunk(rest) };
-  if (kind === DROP) return { kind: "drop", dropped: decodeDrop(0, rest) };
+  if (kind === DROP) return { kind: "drop", dropped: decodeDropMarker(0, rest) };
   if (kind !== REMOVALS) throw corruptPointsError(`unknown kind ${kind} of outbox entry`);
-  return { kind: "removals", removals: readJson<StoredRemoval[]>(rest).map(fromStoredRemoval) };
+  return {
+    kind: "removals",
+    removals: decodeJsonBytes<StoredPointRemoval[]>(rest).map(fromStoredPointRemoval),
+  };
 }
 
 export function markForwardedChunk(tx: Transaction): void {

@@ -7,8 +7,8 @@
  *   value  JSON: Removal, with the time as decimal text
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
-import { removalNoteKey } from "../catalog/rows.ts";
+import { encodeJsonBytes, decodeJsonBytes } from "../catalog/catalog-rows.ts";
+import { pointRemovalLogKey } from "../catalog/rows.ts";
 import { SECOND_NS, WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
@@ -20,27 +20,27 @@ export interface PointRemoval {
   readonly seriesIds: readonly number[];
 }
 
-export type StoredRemoval = Omit<PointRemoval, "time"> & { readonly time: string };
+export type StoredPointRemoval = Omit<PointRemoval, "time"> & { readonly time: string };
 
 export function logPointRemoval(tx: Transaction, removal: PointRemoval): void {
-  tx.put(removalNoteKey, jsonBytes(toStoredRemoval(removal)));
-  tx.delete(removalNoteKey);
+  tx.put(pointRemovalLogKey, encodeJsonBytes(toStoredPointRemoval(removal)));
+  tx.delete(pointRemovalLogKey);
 }
 
-export function readRemoval(value: Uint8Array): PointRemoval {
-  return fromStoredRemoval(readJson<StoredRemoval>(value));
+export function decodePointRemoval(value: Uint8Array): PointRemoval {
+  return fromStoredPointRemoval(decodeJsonBytes<StoredPointRemoval>(value));
 }
 
-export function toStoredRemoval(removal: PointRemoval): StoredRemoval {
+export function toStoredPointRemoval(removal: PointRemoval): StoredPointRemoval {
   return { ...removal, time: String(removal.time) };
 }
 
-export function fromStoredRemoval(stored: StoredRemoval): PointRemoval {
+export function fromStoredPointRemoval(stored: StoredPointRemoval): PointRemoval {
   return { ...stored, time: BigInt(stored.time) };
 }
 
 /** Converts a removal to a batch without fields, for code that needs only its series and times. */
-export function removalToBatch({
+export function pointRemovalToWriteBatch({
   policyId,
   measurementId,
   time,

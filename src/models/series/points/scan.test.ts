@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PointSource } from "./point-source.ts";
-import { scanSources, groupOverlappingSources, sliceColumn } from "./scan.ts";
+import { scanPointSources, groupOverlappingSources, sliceColumn } from "./scan.ts";
 
 /** Creates a source with the offsets first, first + 1 … that records when it is decoded. */
 function source(first: number, count: number, decoded: string[] = []): PointSource {
@@ -38,10 +38,10 @@ test("groupOverlappingSources() groups sources that overlap, also transitively",
   );
 });
 
-test("scanSources() returns summaries of whole sources and decodes columns lazily", () => {
+test("scanPointSources() returns summaries of whole sources and decodes columns lazily", () => {
   const decoded: string[] = [];
   const sources = [source(0, 10, decoded), source(50, 10, decoded), source(100, 10, decoded)];
-  const batches = [...scanSources(sources, { ...part, from: 5, to: 80 })];
+  const batches = [...scanPointSources(sources, { ...part, from: 5, to: 80 })];
   assert.deepEqual(
     batches.map((batch) => [batch.firstOffset, batch.lastOffset, batch.count]),
     [
@@ -58,8 +58,8 @@ test("scanSources() returns summaries of whole sources and decodes columns lazil
   assert.deepEqual(decoded, ["0/1"]);
 });
 
-test("scanSources() splits large sources, and starts with the last part when descending", () => {
-  const batches = [...scanSources([source(0, 20_000)], { ...part, descending: true })];
+test("scanPointSources() splits large sources, and starts with the last part when descending", () => {
+  const batches = [...scanPointSources([source(0, 20_000)], { ...part, descending: true })];
   assert.deepEqual(
     batches.map((batch) => [batch.firstOffset, batch.lastOffset]),
     [

@@ -4,8 +4,8 @@
  */
 import { lowerBound, upperBound } from "./bounds.ts";
 import type { Column } from "../columns/column.ts";
-import { fieldType } from "../columns/field-type.ts";
-import { MergedSource } from "./merged-source.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
+import { MergedPointSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
 import type { ColumnSummary, PointBatch } from "../columns/series-scan.ts";
 
@@ -23,7 +23,7 @@ export interface WindowScanOptions {
 }
 
 /** Yields the points of the sources in batches. All sources must share one series and window. */
-export function* scanSources(
+export function* scanPointSources(
   sources: readonly PointSource[],
   part: WindowScanOptions,
 ): Generator<PointBatch, void, undefined> {
@@ -35,7 +35,7 @@ export function* scanSources(
   for (const cluster of clusters) {
     const [first] = cluster as [PointSource];
     const isAlone = cluster.length === 1 && !first.hasRepeats;
-    yield* slicesOf(isAlone ? first : new MergedSource(cluster), part);
+    yield* slicesOf(isAlone ? first : new MergedPointSource(cluster), part);
   }
 }
 
@@ -114,16 +114,16 @@ class SourceBatch implements PointBatch {
 export function sliceColumn(column: Column, start: number, end: number): Column | undefined {
   const present = column.present?.subarray(start, end);
   if (present?.every((flag) => flag === 0) === true) return undefined;
-  if (column.type === fieldType.integer) {
+  if (column.type === fieldTypeCodes.integer) {
     return { type: column.type, values: column.values.subarray(start, end), present };
   }
-  if (column.type === fieldType.unsigned) {
+  if (column.type === fieldTypeCodes.unsigned) {
     return { type: column.type, values: column.values.subarray(start, end), present };
   }
-  if (column.type === fieldType.float) {
+  if (column.type === fieldTypeCodes.float) {
     return { type: column.type, values: column.values.subarray(start, end), present };
   }
-  if (column.type === fieldType.boolean) {
+  if (column.type === fieldTypeCodes.boolean) {
     return { type: column.type, values: column.values.subarray(start, end), present };
   }
   return { type: column.type, values: column.values.slice(start, end), present };

@@ -5,17 +5,17 @@ import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { BLOCK_BYTES_MAX, BLOCK_BYTES_PER_OPERATION, readBlocks } from "./block-rows.ts";
-import { DropMarkers } from "./drop-markers.ts";
-import { HeadList } from "./heads.ts";
+import { DropMarkerRegistry } from "./drop-markers.ts";
+import { HeadBufferManager } from "./heads.ts";
 import {
-  allBlockDurationClasses,
-  blockPrefix,
-  chunkPrefix,
+  allBlockDurationsMask,
+  pointBlockPrefix,
+  pointChunkRowPrefix,
   prefixKeyRange,
   readBlockKey,
-  sealProgressPrefix,
+  headSealProgressPrefix,
 } from "../catalog/rows.ts";
-import { readSealWatermark, HeadSealer } from "./sealer.ts";
+import { readSealedHeadWatermark, HeadBufferSealer } from "./sealer.ts";
 import { readWindowStats } from "./window-stats.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
@@ -25,9 +25,9 @@ const places = [
   { policyId: 1, startHour: 168 },
 ];
 
-async function frozenHead(shard: Shard): Promise<HeadList> {
-  const heads = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  heads.load(shard.tip, new DropMarkers());
+async function frozenHead(shard: Shard): Promise<HeadBufferManager> {
+  const heads = new HeadBufferManager(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkerRegistry());
   const points = Array.from({ length: SERIES }, (_, i): TestPoint => {
     return { seriesId: i, time: BigInt(i % 2) * 168n * 3_600_000_000_000n, fields: { 1: i } };
   });
@@ -41,7 +41,7 @@ function count(shard: Shard, prefix: string): number {
   return [...shard.tip.range(start, end)].length;
 }
 
-test("HeadSealer makes blocks in several operations and deletes the chunks in the last", async () => {
+test("HeadBufferSealer makes blocks in several operations and deletes the chunks in the last", async () => {
   const { shard } = await openTestShard();
   const heads = await frozenHead(shard);
   const [head] = heads.all;
@@ -49,44 +49,44 @@ test("HeadSealer makes blocks in several operations and deletes the chunks in th
   let operations = 0;
   // Create a new sealer for each operation, as if the process had restarted.
   for (let isLast = false; !isLast; operations++) {
-    assert.equal(count(shard, chunkPrefix), 1);
-    isLast = shard.run((tx) => new HeadSealer(head, tx, new DropMarkers()).seal(tx));
+    assert.equal(count(shard, pointChunkRowPrefix), 1);
+    isLast = shard.run((tx) => new HeadBufferSealer(head, tx, new DropMarkerRegistry()).seal(tx));
   }
   assert.ok(operations > 2);
-  assert.equal(count(shard, blockPrefix), SERIES);
-  assert.equal(count(shard, chunkPrefix) + count(shard, sealProgressPrefix), 0);
+  assert.equal(count(shard, pointBlockPrefix), SERIES);
+  assert.equal(count(shard, pointChunkRowPrefix) + count(shard, headSealProgressPrefix), 0);
   for (const at of places) {
     const { points, blocks, seals } = readWindowStats(shard.tip, at);
     assert.deepEqual([points, blocks, seals], [SERIES / 2, SERIES / 2, 1]);
   }
-  assert.deepEqual(readSealWatermark(shard.tip), { nextHead: 2, record: 1 });
+  assert.deepEqual(readSealedHeadWatermark(shard.tip), { nextHead: 2, record: 1 });
   await shard.close();
 });
 
-test("HeadSealer omits dropped points", async () => {
+test("HeadBufferSealer omits dropped points", async () => {
   const { shard } = await openTestShard();
   const heads = await frozenHead(shard);
-  const drops = new DropMarkers();
+  const drops = new DropMarkerRegistry();
   const common = { head: 1, policyIds: [1] };
   shard.run((tx) => {
     drops.put(tx, { ...common, startHour: 168, seriesIds: undefined });
     drops.put(tx, { ...common, startHour: undefined, seriesIds: Uint32Array.of(0, 2) });
   });
-  const sealer = new HeadSealer(heads.all[0] as (typeof heads.all)[0], shard.tip, drops);
+  const sealer = new HeadBufferSealer(heads.all[0] as (typeof heads.all)[0], shard.tip, drops);
   for (let isLast = false; !isLast;) isLast = shard.run((tx) => sealer.seal(tx));
-  const { start, end } = prefixKeyRange(blockPrefix);
+  const { start, end } = prefixKeyRange(pointBlockPrefix);
   const sealed = Array.from(shard.tip.range(start, end), ([key]) => readBlockKey(key));
   assert.equal(sealed.length, SERIES / 2 - 2);
   assert.ok(sealed.every(({ startHour, seriesId }) => startHour === 0 && seriesId > 2));
   await shard.close();
 });
 
-test("HeadSealer continues within a series that is too large for one operation", async () => {
+test("HeadBufferSealer continues within a series that is too large for one operation", async () => {
   // Use the size limit that applies in a cluster.
   const log = new MemoryLog(8_000_000);
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 }, { log });
-  const heads = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  heads.load(shard.tip, new DropMarkers());
+  const heads = new HeadBufferManager(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkerRegistry());
   const times = Array.from({ length: 600 }, (_, i) => i);
   // The data exceeds one transaction, although it has fewer points than a full block.
   for (const part of [times.slice(300), times.slice(0, 301)]) {
@@ -99,18 +99,19 @@ test("HeadSealer continues within a series that is too large for one operation",
   heads.freeze();
   const [head] = heads.all;
   assert.ok(head !== undefined);
-  let sealer = new HeadSealer(head, shard.tip, new DropMarkers());
+  let sealer = new HeadBufferSealer(head, shard.tip, new DropMarkerRegistry());
   const at = { policyId: 1, startHour: 0 };
   for (let operations = 0, isLast = false; !isLast; operations++) {
     // Simulate a restart.
-    if (operations % 2 === 0) sealer = new HeadSealer(head, shard.tip, new DropMarkers());
+    if (operations % 2 === 0)
+      sealer = new HeadBufferSealer(head, shard.tip, new DropMarkerRegistry());
     const before = readWindowStats(shard.tip, at).bytes;
     isLast = await shard.execute((tx) => sealer.seal(tx));
     assert.ok(
       readWindowStats(shard.tip, at).bytes - before <= BLOCK_BYTES_PER_OPERATION + BLOCK_BYTES_MAX,
     );
   }
-  const range = { from: 0, to: times.length, spans: allBlockDurationClasses };
+  const range = { from: 0, to: times.length, spans: allBlockDurationsMask };
   const blocks = readBlocks(shard.tip, { ...at, seriesId: 1 }, range);
   const offsets = blocks.flatMap(({ source }) => [...source.offsets()]);
   assert.deepEqual(

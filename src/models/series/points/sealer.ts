@@ -11,16 +11,20 @@
 import { KEY_U48_MAX } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { WindowBlockEditor, sourceColumns, BLOCK_BYTES_PER_OPERATION } from "./block-rows.ts";
-import type { HeadBuffer, HeadWindow } from "./head.ts";
-import { HeadSource } from "./head-source.ts";
-import { MergedSource } from "./merged-source.ts";
-import type { SourceWithColumns } from "./newest-point.ts";
 import {
-  headChunksRange,
-  readChunkKey,
-  sealWatermarkKey,
-  sealProgressKey,
+  WindowBlockEditor,
+  readPointSourceColumns,
+  BLOCK_BYTES_PER_OPERATION,
+} from "./block-rows.ts";
+import type { HeadBuffer, HeadBufferTimeWindow } from "./head.ts";
+import { HeadBufferPointSource } from "./head-source.ts";
+import { MergedPointSource } from "./merged-source.ts";
+import type { PointSourceWithColumns } from "./newest-point.ts";
+import {
+  headBufferChunksKeyRange,
+  decodePointChunkRowKey,
+  sealedHeadWatermarkKey,
+  headSealProgressKey,
 } from "../catalog/rows.ts";
 import { SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 import { NO_ROW } from "../index/newest-row-by-series.ts";
@@ -36,7 +40,7 @@ const HOUR_MAX = 2 ** 31 - 1;
 
 /** Identifies the dropped windows and series, whose points must not be sealed. */
 export interface DroppedPointsFilter {
-  window(head: HeadBuffer, window: HeadWindow): boolean;
+  window(head: HeadBuffer, window: HeadBufferTimeWindow): boolean;
   series(head: HeadBuffer, seriesId: number): boolean;
 }
 
@@ -45,14 +49,14 @@ interface PartlySealedSeries {
   readonly seriesId: number;
   readonly rows: number;
   /** The series' points, which are cached so that each operation need not read them again. */
-  readonly points?: SourceWithColumns;
+  readonly points?: PointSourceWithColumns;
 }
 
 /** Seals one frozen head, step by step. */
-export class HeadSealer {
+export class HeadBufferSealer {
   readonly head: HeadBuffer;
   readonly #dropped: DroppedPointsFilter;
-  readonly #windows: readonly HeadWindow[];
+  readonly #windows: readonly HeadBufferTimeWindow[];
   #window = 0;
   /** The series of the current window, and how many of them are sealed. */
   #series: Uint32Array;
@@ -67,8 +71,8 @@ export class HeadSealer {
       return a.policyId - b.policyId || a.startHour - b.startHour;
     });
     this.#series = this.#seriesOf(0);
-    const place = view.get(sealProgressKey(head.sequence));
-    if (place !== undefined) this.#skipTo(new SeriesByteReader(place));
+    const progress = view.get(headSealProgressKey(head.sequence));
+    if (progress !== undefined) this.#skipTo(new SeriesByteReader(progress));
   }
 
   /**
@@ -81,14 +85,14 @@ export class HeadSealer {
     let cost = 0;
     let written = 0;
     let edit: WindowBlockEditor | undefined;
-    const hasRoom = (): boolean => {
+    const hasCapacity = (): boolean => {
       return cost < SLICE_COST_MAX && written + (edit?.written ?? 0) < BLOCK_BYTES_PER_OPERATION;
     };
-    while (window < this.#windows.length && hasRoom()) {
-      const at = this.#windows[window] as HeadWindow;
+    while (window < this.#windows.length && hasCapacity()) {
+      const at = this.#windows[window] as HeadBufferTimeWindow;
       edit ??= new WindowBlockEditor(tx, at);
       const end = this.#dropped.window(this.head, at) ? done : series.length;
-      while (done < end && hasRoom()) {
+      while (done < end && hasCapacity()) {
         const seriesId = series[done] as number;
         const from = begun?.seriesId === seriesId ? begun : { seriesId, rows: 0 };
         const sealed = this.#sealSeries(edit, at, from);
@@ -120,7 +124,7 @@ export class HeadSealer {
   /** Seals one series. Returns the number of rows read, and `begun` if the series is unfinished. */
   #sealSeries(
     edit: WindowBlockEditor,
-    window: HeadWindow,
+    window: HeadBufferTimeWindow,
     from: PartlySealedSeries,
   ): { readonly rows: number; readonly begun?: PartlySealedSeries } {
     const { seriesId } = from;
@@ -135,11 +139,14 @@ export class HeadSealer {
     return { rows, begun: { seriesId, rows: next, points } };
   }
 
-  #pointsOf(window: HeadWindow, seriesId: number): SourceWithColumns | undefined {
-    const all = HeadSource.of(this.head, window, { seriesId, end: this.head.durableRows });
+  #pointsOf(window: HeadBufferTimeWindow, seriesId: number): PointSourceWithColumns | undefined {
+    const all = HeadBufferPointSource.of(this.head, window, {
+      seriesId,
+      end: this.head.durableRows,
+    });
     if (all === undefined) return undefined;
-    const source = all.hasRepeats ? new MergedSource([all]) : all;
-    return { source, columns: sourceColumns(source) };
+    const source = all.hasRepeats ? new MergedPointSource([all]) : all;
+    return { source, columns: readPointSourceColumns(source) };
   }
 
   #seriesOf(window: number): Uint32Array {
@@ -155,7 +162,7 @@ export class HeadSealer {
       readonly begun: PartlySealedSeries | undefined;
     },
   ): void {
-    const { policyId, startHour } = this.#windows[at.window] as HeadWindow;
+    const { policyId, startHour } = this.#windows[at.window] as HeadBufferTimeWindow;
     const writer = new SeriesByteWriter();
     writer.integer(policyId);
     writer.integer(startHour);
@@ -164,13 +171,13 @@ export class HeadSealer {
       writer.integer(at.begun.seriesId);
       writer.integer(at.begun.rows);
     }
-    tx.put(sealProgressKey(this.head.sequence), writer.written());
+    tx.put(headSealProgressKey(this.head.sequence), writer.written());
   }
 
-  #skipTo(place: SeriesByteReader): void {
-    const policyId = place.integerInRange(0, U32_MAX);
-    const startHour = place.integerInRange(HOUR_MIN, HOUR_MAX);
-    const seriesId = place.integerInRange(-1, U32_MAX);
+  #skipTo(progress: SeriesByteReader): void {
+    const policyId = progress.integerInRange(0, U32_MAX);
+    const startHour = progress.integerInRange(HOUR_MIN, HOUR_MAX);
+    const seriesId = progress.integerInRange(-1, U32_MAX);
     const at = this.#windows.findIndex((window) => {
       return (window.policyId - policyId || window.startHour - startHour) >= 0;
     });
@@ -180,41 +187,41 @@ export class HeadSealer {
     if (window?.policyId !== policyId || window.startHour !== startHour) return;
     const next = this.#series.findIndex((id) => id > seriesId);
     this.#done = next === -1 ? this.#series.length : next;
-    if (place.left === 0) return;
+    if (progress.left === 0) return;
     this.#begun = {
-      seriesId: place.integerInRange(0, U32_MAX),
-      rows: place.integerInRange(1, U32_MAX),
+      seriesId: progress.integerInRange(0, U32_MAX),
+      rows: progress.integerInRange(1, U32_MAX),
     };
   }
 }
 
 /** Deletes the chunks of a fully sealed head, and ensures that its number is never reused. */
 function finishHead(tx: Transaction, head: HeadBuffer): void {
-  const { start, end } = headChunksRange(head.sequence);
-  const sealed = readSealWatermark(tx);
+  const { start, end } = headBufferChunksKeyRange(head.sequence);
+  const sealed = readSealedHeadWatermark(tx);
   const nextHead = Math.max(sealed.nextHead, head.sequence + 1);
   let { record } = sealed;
   for (const [key] of tx.range(start, end, { reverse: true, limit: 1 })) {
-    record = Math.max(record, readChunkKey(key).record);
+    record = Math.max(record, decodePointChunkRowKey(key).record);
   }
   const writer = new SeriesByteWriter();
   writer.integer(nextHead);
   writer.integer(record);
-  tx.put(sealWatermarkKey, writer.written());
+  tx.put(sealedHeadWatermarkKey, writer.written());
   tx.deleteRange(start, end);
-  tx.delete(sealProgressKey(head.sequence));
+  tx.delete(headSealProgressKey(head.sequence));
 }
 
 /** The high-water marks of the heads that have been sealed. */
-export interface SealWatermark {
+export interface SealedHeadWatermark {
   /** The lowest sequence number that a new head may have. */
   readonly nextHead: number;
   /** The newest log record that contained a chunk of a sealed head, or 0 if there is none. */
   readonly record: number;
 }
 
-export function readSealWatermark(view: ReadView): SealWatermark {
-  const bytes = view.get(sealWatermarkKey);
+export function readSealedHeadWatermark(view: ReadView): SealedHeadWatermark {
+  const bytes = view.get(sealedHeadWatermarkKey);
   if (bytes === undefined) return { nextHead: 1, record: 0 };
   const reader = new SeriesByteReader(bytes);
   const nextHead = reader.integerInRange(1, U32_MAX);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
-import { blockPrefix, dropMarkerPrefix, prefixKeyRange } from "../catalog/rows.ts";
+import { pointBlockPrefix, dropMarkerPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { SeriesStorage } from "./storage.ts";
 
 async function opened() {
@@ -27,10 +27,10 @@ test("StorageMaintenance removes the blocks of dropped series, then the drop mar
   await write(2);
   await storage.seal();
   await write(2);
-  assert.equal(count(blockPrefix), 2);
+  assert.equal(count(pointBlockPrefix), 2);
   await shard.execute((tx) => storage.dropSeries(tx, { seriesIds: [2], policyIds: [1] }));
   await storage.seal();
-  assert.equal(count(blockPrefix), 1);
+  assert.equal(count(pointBlockPrefix), 1);
   assert.equal(count(dropMarkerPrefix), 0);
   await storage.close();
   await shard.close();

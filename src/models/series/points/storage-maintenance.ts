@@ -14,19 +14,19 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
-import type { DropMarker, DropMarkers } from "./drop-markers.ts";
+import type { DropMarker, DropMarkerRegistry } from "./drop-markers.ts";
 import type { HeadBuffer } from "./head.ts";
-import type { HeadList } from "./heads.ts";
+import type { HeadBufferManager } from "./heads.ts";
 import { BlockMerger } from "./merger.ts";
 import {
-  allBlockDurationClasses,
+  allBlockDurationsMask,
   prefixKeyRange,
   windowStatsPrefix,
-  policyWindowsRange,
+  policyWindowsKeyRange,
 } from "../catalog/rows.ts";
-import { HeadSealer } from "./sealer.ts";
-import { readWindows } from "./window-stats.ts";
-import type { StoredWindow } from "./window-stats.ts";
+import { HeadBufferSealer } from "./sealer.ts";
+import { readWindowsWithStats } from "./window-stats.ts";
+import type { TimeWindowWithStats } from "./window-stats.ts";
 
 /** The number of series whose blocks one operation removes. */
 const SERIES_PER_OPERATION = 256;
@@ -46,14 +46,14 @@ const IDLE_TICKS = 12;
 const LARGE_IDLE_TICKS = 1;
 const LARGE_BYTES = 4 * 1024 * 1024;
 
-const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationClasses };
+const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
 
 export interface StorageMaintenanceOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly onError: (error: unknown) => void;
-  readonly heads: HeadList;
-  readonly drops: DropMarkers;
+  readonly heads: HeadBufferManager;
+  readonly drops: DropMarkerRegistry;
 }
 
 export class StorageMaintenance {
@@ -62,7 +62,7 @@ export class StorageMaintenance {
   /** Resolves when the latest work() call has finished. */
   #work: Promise<unknown> = Promise.resolve();
   /** The durability promises of the running job's latest operations, oldest first. */
-  readonly #ahead: Promise<void>[] = [];
+  readonly #pendingCommits: Promise<void>[] = [];
   #isSealRequested = false;
   #isClosed = false;
   #timer: Timer | undefined;
@@ -151,7 +151,7 @@ export class StorageMaintenance {
   /** Runs a job after all earlier jobs, and resolves when its changes are durable. */
   run<T>(job: () => Promise<T>): Promise<T> {
     const result = this.#last.then(async () => {
-      this.#ahead.length = 0;
+      this.#pendingCommits.length = 0;
       const value = await job();
       await this.#allDurable();
       return value;
@@ -166,14 +166,14 @@ export class StorageMaintenance {
   async step<T>(operation: (tx: Transaction) => T): Promise<T> {
     const { shard, clock } = this.#options;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
-    const room = shard.backpressure();
-    if (room !== undefined) await room;
+    const capacityAvailable = shard.backpressure();
+    if (capacityAvailable !== undefined) await capacityAvailable;
     const result = shard.run(operation);
     const durable = shard.tipDurable();
     // Avoid an unhandled rejection. The failure surfaces when the promise is awaited later.
     durable.catch(() => undefined);
-    this.#ahead.push(durable);
-    if (this.#ahead.length > STEPS_AHEAD) await this.#ahead.shift();
+    this.#pendingCommits.push(durable);
+    if (this.#pendingCommits.length > STEPS_AHEAD) await this.#pendingCommits.shift();
     await new Promise<void>((resolve) => clock.soon(resolve));
     return result;
   }
@@ -187,7 +187,7 @@ export class StorageMaintenance {
   }
 
   async #allDurable(): Promise<void> {
-    await Promise.all(this.#ahead.splice(0));
+    await Promise.all(this.#pendingCommits.splice(0));
   }
 
   /** Converts all frozen heads to blocks. It must be called from within a job. */
@@ -204,7 +204,7 @@ export class StorageMaintenance {
     // durable once that operation is.
     await this.step(() => undefined);
     await this.#allDurable();
-    const sealer = new HeadSealer(head, shard.tip, drops);
+    const sealer = new HeadBufferSealer(head, shard.tip, drops);
     for (let isDone = false; !isDone && heads.all.includes(head);) {
       isDone = await this.freeingStep((tx) => {
         const isLast = sealer.seal(tx);
@@ -218,7 +218,7 @@ export class StorageMaintenance {
   async #mergeWindows(seals: number): Promise<void> {
     const { shard } = this.#options;
     const { start, end } = prefixKeyRange(windowStatsPrefix);
-    for (const window of readWindows(shard.tip, { start, end })) {
+    for (const window of readWindowsWithStats(shard.tip, { start, end })) {
       if (window.stats.seals < seals) continue;
       const merger = new BlockMerger(window);
       while (!merger.isDone) {
@@ -243,7 +243,10 @@ export class StorageMaintenance {
 
   async #removeSeries(drop: DropMarker, seriesIds: Uint32Array): Promise<void> {
     for (const policyId of drop.policyIds) {
-      for (const window of readWindows(this.#options.shard.tip, policyWindowsRange(policyId))) {
+      for (const window of readWindowsWithStats(
+        this.#options.shard.tip,
+        policyWindowsKeyRange(policyId),
+      )) {
         for (let start = 0; start < seriesIds.length; start += SERIES_PER_OPERATION) {
           const part = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
           await this.freeingStep((tx) => removeBlocks(tx, window, part));
@@ -296,7 +299,7 @@ export class StorageMaintenance {
   }
 }
 
-function removeBlocks(tx: Transaction, window: StoredWindow, seriesIds: Uint32Array): void {
+function removeBlocks(tx: Transaction, window: TimeWindowWithStats, seriesIds: Uint32Array): void {
   const edit = new WindowBlockEditor(tx, window);
   for (const seriesId of seriesIds) {
     for (const block of readBlocks(tx, { ...window, seriesId }, wholeWindow)) edit.remove(block);

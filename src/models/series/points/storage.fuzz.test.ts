@@ -11,9 +11,9 @@ import { SeriesModel } from "../../../../test/support/series-model.ts";
 import { testFieldIds, testPoints, testTimes } from "../../../../test/support/series-values.ts";
 import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
-import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
+import type { PointBatch, SeriesReadView } from "../columns/series-scan.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
-import { timeAtOffset } from "../catalog/series-time.ts";
+import { windowOffsetToEpochNs } from "../catalog/series-time.ts";
 import { SeriesStorage } from "./storage.ts";
 
 const policyId = 7;
@@ -25,7 +25,7 @@ class Pair {
   storage: SeriesStorage;
   model = new SeriesModel();
   readonly headBytesMax: number;
-  readonly #held: { readonly view: SeriesView; readonly model: SeriesModel }[] = [];
+  readonly #held: { readonly view: SeriesReadView; readonly model: SeriesModel }[] = [];
 
   constructor(parts: TestShard, headBytesMax: number) {
     this.parts = parts;
@@ -78,8 +78,8 @@ class Pair {
     const startHour = window * windowHours;
     const at = { policyId, startHour };
     await this.parts.shard.execute((tx) => this.storage.dropWindow(tx, at));
-    const from = timeAtOffset(startHour, 0);
-    this.model.delete({ from, to: timeAtOffset(startHour + windowHours, -1) });
+    const from = windowOffsetToEpochNs(startHour, 0);
+    this.model.delete({ from, to: windowOffsetToEpochNs(startHour + windowHours, -1) });
   }
 
   async dropPolicy(): Promise<void> {
@@ -159,7 +159,7 @@ interface Scan {
   readonly fieldIds: readonly number[];
 }
 
-function check(view: SeriesView, model: SeriesModel, scan: Scan): void {
+function check(view: SeriesReadView, model: SeriesModel, scan: Scan): void {
   for (const seriesId of seriesIds) {
     const series = { policyId, measurementId: seriesId, seriesId };
     const batches = [...view.scan(series, scan.fieldIds, scan)];

@@ -20,23 +20,23 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { StorageMaintenance } from "./storage-maintenance.ts";
 import { PointDeleter } from "./deleter.ts";
 import type { DeleteCondition } from "./deleter.ts";
-import { DropMarkers } from "./drop-markers.ts";
-import { HeadList } from "./heads.ts";
+import { DropMarkerRegistry } from "./drop-markers.ts";
+import { HeadBufferManager } from "./heads.ts";
 import {
-  windowRowsRange,
-  policyBlocksRange,
+  windowRowsKeyRange,
+  policyBlocksKeyRange,
   prefixKeyRange,
   windowStatsKey,
   windowStatsPrefix,
-  policyWindowsRange,
+  policyWindowsKeyRange,
 } from "../catalog/rows.ts";
-import type { KeyRange, WindowId } from "../catalog/rows.ts";
-import { ascendingIds } from "../index/series-ids.ts";
-import { HOUR_NS_BIG, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
-import { StorageView } from "./view.ts";
-import { hasPointsInOtherWindows, seriesWithBlocks } from "./window-series.ts";
-import type { StoredWindow } from "./window-stats.ts";
-import { emptyWindowStats, readWindows, WindowCache } from "./window-stats.ts";
+import type { KeyRange, TimeWindowId } from "../catalog/rows.ts";
+import { toSortedSeriesIds } from "../index/series-ids.ts";
+import { HOUR_NS_BIGINT, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
+import { SeriesStorageReadView } from "./view.ts";
+import { hasPointsInOtherWindows, listSeriesIdsWithBlocks } from "./window-series.ts";
+import type { TimeWindowWithStats } from "./window-stats.ts";
+import { emptyWindowStats, readWindowsWithStats, PolicyTimeWindowCache } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import type { PointDropScope } from "./drop-markers.ts";
 import type { SeriesPresenceQuery } from "./window-series.ts";
@@ -59,7 +59,7 @@ export interface PointsToDelete {
   readonly to: bigint;
   /** A condition on field values. If omitted, all points in the range are deleted. */
   readonly where?: DeleteCondition | undefined;
-  /** If set, only these fields are removed (see WindowDelete). */
+  /** If set, only these fields are removed (see WindowDeleteRequest). */
   readonly fieldIds?: readonly number[] | undefined;
   /** Called in each operation, after it has removed its points. */
   readonly afterStep?: (tx: Transaction) => void;
@@ -77,16 +77,16 @@ export interface SeriesStorageOptions {
 export class SeriesStorage implements DerivedState {
   readonly #shard: Shard;
   /** The window cache that views share for as long as `record` is the last durable record. */
-  #stored = { record: -1, windows: new WindowCache() };
-  readonly #heads: HeadList;
-  readonly #drops = new DropMarkers();
+  #stored = { record: -1, windows: new PolicyTimeWindowCache() };
+  readonly #heads: HeadBufferManager;
+  readonly #drops = new DropMarkerRegistry();
   readonly #background: StorageMaintenance;
 
   /** Rebuilds the in-memory state from the shard's rows, and starts the background work. */
   constructor(options: SeriesStorageOptions) {
     const { shard, clock, onError, headBytesMax = HEAD_BYTES_MAX } = options;
     this.#shard = shard;
-    this.#heads = new HeadList(shard, {
+    this.#heads = new HeadBufferManager(shard, {
       bytesMax: headBytesMax,
       onFrozen: () => this.#background.requestSeal(),
     });
@@ -127,11 +127,12 @@ export class SeriesStorage implements DerivedState {
   }
 
   /** Returns a snapshot of the durable points. The caller must release it. */
-  view(mayBeOld = false): StorageView {
+  view(mayBeOld = false): SeriesStorageReadView {
     const record = this.#shard.durableIndex;
-    if (this.#stored.record !== record) this.#stored = { record, windows: new WindowCache() };
+    if (this.#stored.record !== record)
+      this.#stored = { record, windows: new PolicyTimeWindowCache() };
     const parts = { heads: this.#heads.all, drops: this.#drops, stored: this.#stored.windows };
-    return new StorageView(this.#shard.snapshot(mayBeOld), parts);
+    return new SeriesStorageReadView(this.#shard.snapshot(mayBeOld), parts);
   }
 
   /**
@@ -147,14 +148,14 @@ export class SeriesStorage implements DerivedState {
 
   /** Drops all points of a policy. Its id must never be reused. */
   dropPolicy(tx: Transaction, policyId: number): void {
-    deleteRange(tx, policyBlocksRange(policyId));
-    deleteRange(tx, policyWindowsRange(policyId));
+    deleteRange(tx, policyBlocksKeyRange(policyId));
+    deleteRange(tx, policyWindowsKeyRange(policyId));
     this.#drop(tx, { policyIds: [policyId] });
   }
 
   /** Drops all points in a window of a policy. The window can receive new points afterwards. */
-  dropWindow(tx: Transaction, at: WindowId): void {
-    deleteRange(tx, windowRowsRange(at));
+  dropWindow(tx: Transaction, at: TimeWindowId): void {
+    deleteRange(tx, windowRowsKeyRange(at));
     tx.delete(windowStatsKey(at));
     this.#drop(tx, { policyIds: [at.policyId], startHour: at.startHour });
   }
@@ -167,7 +168,7 @@ export class SeriesStorage implements DerivedState {
     tx: Transaction,
     what: { readonly seriesIds: Iterable<number>; readonly policyIds: readonly number[] },
   ): void {
-    const seriesIds = ascendingIds(what.seriesIds);
+    const seriesIds = toSortedSeriesIds(what.seriesIds);
     if (seriesIds.length > 0) this.#drop(tx, { policyIds: what.policyIds, seriesIds });
   }
 
@@ -175,8 +176,8 @@ export class SeriesStorage implements DerivedState {
    * Returns up to `limit` ascending ids, starting at `from`, of series that have blocks in a
    * window. Unsealed points are ignored.
    */
-  seriesIn(at: WindowId, part: { readonly from: number; readonly limit: number }): number[] {
-    return seriesWithBlocks(this.#shard.tip, at, part);
+  seriesIn(at: TimeWindowId, part: { readonly from: number; readonly limit: number }): number[] {
+    return listSeriesIdsWithBlocks(this.#shard.tip, at, part);
   }
 
   /**
@@ -191,10 +192,10 @@ export class SeriesStorage implements DerivedState {
    * Returns the windows of one policy or all policies, ordered by policy and time. Windows with
    * only unsealed points are included, but the statistics count only sealed points.
    */
-  windows(policyId?: number): readonly StoredWindow[] {
+  windows(policyId?: number): readonly TimeWindowWithStats[] {
     const range =
-      policyId === undefined ? prefixKeyRange(windowStatsPrefix) : policyWindowsRange(policyId);
-    const windows = [...readWindows(this.#shard.durable, range)];
+      policyId === undefined ? prefixKeyRange(windowStatsPrefix) : policyWindowsKeyRange(policyId);
+    const windows = [...readWindowsWithStats(this.#shard.durable, range)];
     const known = new Set(windows.map(windowStatsKey));
     for (const head of this.#heads.all) {
       for (const window of head.windows()) {
@@ -244,8 +245,11 @@ export class SeriesStorage implements DerivedState {
     return await this.#background.run(async () => {
       await this.#background.sealFrozen();
       let removed = 0;
-      for (const window of readWindows(this.#shard.tip, policyWindowsRange(what.policyId))) {
-        const start = BigInt(window.startHour) * HOUR_NS_BIG;
+      for (const window of readWindowsWithStats(
+        this.#shard.tip,
+        policyWindowsKeyRange(what.policyId),
+      )) {
+        const start = BigInt(window.startHour) * HOUR_NS_BIGINT;
         const from = Number(maxBigInt(what.from - start, 0n));
         const to = Number(minBigInt(what.to - start, OFFSET_END_BIG));
         if (from > to) continue;

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { DropMarkers } from "./drop-markers.ts";
-import { HeadList } from "./heads.ts";
-import { readNextStoredWrite } from "./stored-writes.ts";
+import { DropMarkerRegistry } from "./drop-markers.ts";
+import { HeadBufferManager } from "./heads.ts";
+import { readNextLoggedPointWrite } from "./stored-writes.ts";
 
-test("readNextStoredWrite() iterates over the records of all heads", async () => {
+test("readNextLoggedPointWrite() iterates over the records of all heads", async () => {
   const { shard } = await openTestShard();
-  const heads = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  heads.load(shard.tip, new DropMarkers());
+  const heads = new HeadBufferManager(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkerRegistry());
   let time = 0n;
   const write = (): void => {
     const point = { seriesId: 1, time: time++, fields: { 0: 1 } };
@@ -27,7 +27,7 @@ test("readNextStoredWrite() iterates over the records of all heads", async () =>
   await shard.tipDurable();
   const seen: unknown[] = [];
   for (let at = 0; ;) {
-    const found = readNextStoredWrite(shard.durable, at);
+    const found = readNextLoggedPointWrite(shard.durable, at);
     if (found === undefined) break;
     at = found.record;
     seen.push([at, ...found.batches.map(({ nanos }) => nanos[0])]);

@@ -8,7 +8,7 @@ import { SeriesStorage } from "./storage.ts";
 const place = { policyId: 1, measurementId: 1, seriesId: 1 };
 const all = { from: -(2n ** 63n), to: 2n ** 63n - 1n };
 
-test("StorageView returns the points that were durable at its creation", async () => {
+test("SeriesStorageReadView returns the points that were durable at its creation", async () => {
   const { shard, clock } = await openTestShard();
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const write = (time: bigint) =>

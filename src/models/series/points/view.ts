@@ -4,18 +4,28 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { BlockReadAhead } from "./block-read-ahead.ts";
-import { blockSizes, firstBlock, latestBlockStart, readBlocks } from "./block-rows.ts";
+import {
+  readBlockByteSizes,
+  readEarliestBlockInRange,
+  latestBlockStartOffset,
+  readBlocks,
+} from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
-import type { DropMarkers } from "./drop-markers.ts";
-import type { HeadBuffer, HeadWindow } from "./head.ts";
-import { HeadSource } from "./head-source.ts";
+import type { DropMarkerRegistry } from "./drop-markers.ts";
+import type { HeadBuffer, HeadBufferTimeWindow } from "./head.ts";
+import { HeadBufferPointSource } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
-import { scanSources } from "./scan.ts";
+import { scanPointSources } from "./scan.ts";
 import type { WindowScanOptions } from "./scan.ts";
-import type { PointBatch, ScanRange, SeriesLocation, SeriesView } from "../columns/series-scan.ts";
-import { HOUR_NS_BIG, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
-import type { WindowCache } from "./window-stats.ts";
+import type {
+  PointBatch,
+  ScanRange,
+  SeriesLocation,
+  SeriesReadView,
+} from "../columns/series-scan.ts";
+import { HOUR_NS_BIGINT, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
+import type { PolicyTimeWindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 
 const OFFSET_END_BIG = BigInt(WINDOW_OFFSET_END_NS);
@@ -24,7 +34,7 @@ const OFFSET_END_BIG = BigInt(WINDOW_OFFSET_END_NS);
 interface HeadPart {
   readonly head: HeadBuffer;
   readonly rows: number;
-  readonly windows: readonly HeadWindow[];
+  readonly windows: readonly HeadBufferTimeWindow[];
 }
 
 /** The blocks and heads that hold the points of one window of a policy. */
@@ -36,11 +46,11 @@ interface WindowParts {
   readonly hasNewest: boolean;
   /** The read-ahead for the window's blocks, or undefined if it has no blocks. */
   readonly ahead: BlockReadAhead | undefined;
-  readonly heads: { readonly part: HeadPart; readonly window: HeadWindow }[];
+  readonly heads: { readonly part: HeadPart; readonly window: HeadBufferTimeWindow }[];
 }
 
 /** The fields, windows and time range of a read whose cost is estimated. */
-export interface ReadCostRequest {
+export interface ReadCostEstimateRequest {
   readonly fieldIds: readonly number[];
   readonly startHours: ReadonlySet<number>;
   readonly from: bigint;
@@ -48,7 +58,7 @@ export interface ReadCostRequest {
 }
 
 /** The estimated cost of reading a series. */
-export interface ReadCost {
+export interface ReadCostEstimate {
   /** The number of windows that have points of the series. */
   readonly windows: number;
   /** The number of values that are in memory rather than in blocks. */
@@ -69,17 +79,17 @@ interface PartEnd {
 
 interface ViewParts {
   readonly heads: readonly HeadBuffer[];
-  readonly drops: DropMarkers;
+  readonly drops: DropMarkerRegistry;
   /** The cache of window statistics, which must match the snapshot. */
-  readonly stored: WindowCache;
+  readonly stored: PolicyTimeWindowCache;
 }
 
-export class StorageView implements SeriesView {
+export class SeriesStorageReadView implements SeriesReadView {
   readonly #snapshot: Snapshot;
   readonly #heads: readonly HeadPart[];
   /** The windows of each policy that has been read so far, in time order. */
   readonly #windows = new Map<number, readonly WindowParts[]>();
-  readonly #stored: WindowCache;
+  readonly #stored: PolicyTimeWindowCache;
   #isReleased = false;
 
   constructor(snapshot: Snapshot, { heads, drops, stored }: ViewParts) {
@@ -111,18 +121,19 @@ export class StorageView implements SeriesView {
       const near = isNewest ? undefined : window.ahead?.blocksOf(series.seriesId);
       if (near !== undefined) {
         const heads = headSources(window, series.seriesId, part);
-        yield* scanSources([...near.map(({ source }) => source), ...heads], part);
+        yield* scanPointSources([...near.map(({ source }) => source), ...heads], part);
         continue;
       }
       // If the query needs only a few points, start with that end of the range, to avoid reading
       // all blocks.
       const end = range.takesFew === true ? this.#endOf(series, window, part) : undefined;
       if (end !== undefined) {
-        yield* scanSources(end.sources, { ...part, from: end.from, to: end.to });
+        yield* scanPointSources(end.sources, { ...part, from: end.from, to: end.to });
         if (descending) part.to = end.from - 1;
         else part.from = end.to + 1;
       }
-      if (part.to >= part.from) yield* scanSources(this.#sourcesOf(series, window, part), part);
+      if (part.to >= part.from)
+        yield* scanPointSources(this.#sourcesOf(series, window, part), part);
     }
   }
 
@@ -134,24 +145,24 @@ export class StorageView implements SeriesView {
   /** Estimates the cost of reading a series. */
   costOf(
     { policyId, seriesId }: SeriesLocation,
-    { fieldIds, startHours, from, to }: ReadCostRequest,
-  ): ReadCost {
+    { fieldIds, startHours, from, to }: ReadCostEstimateRequest,
+  ): ReadCostEstimate {
     const cost = { windows: 0, cachedValues: 0, sealedWindows: 0, blocks: 0, blockBytes: 0 };
     const range = { from: 0, to: WINDOW_OFFSET_END_NS };
     for (const { startHour, spans, heads } of this.#windowsOf(policyId)) {
       if (!startHours.has(startHour)) continue;
       const at = { policyId, startHour, seriesId };
-      const blocks = spans === 0 ? [] : blockSizes(this.#snapshot, at, { ...range, spans });
+      const blocks = spans === 0 ? [] : readBlockByteSizes(this.#snapshot, at, { ...range, spans });
       let hasPoints = blocks.length > 0;
       cost.sealedWindows += blocks.length > 0 ? 1 : 0;
       cost.blocks += blocks.length;
       for (const bytes of blocks) cost.blockBytes += bytes;
       for (const { part, window } of heads) {
         const whole = { seriesId, end: part.rows, ...range };
-        if (HeadSource.of(part.head, window, whole) === undefined) continue;
+        if (HeadBufferPointSource.of(part.head, window, whole) === undefined) continue;
         hasPoints = true;
         const wanted = { ...whole, ...offsetsIn(startHour, { from, to }) };
-        const source = HeadSource.of(part.head, window, wanted);
+        const source = HeadBufferPointSource.of(part.head, window, wanted);
         for (const id of fieldIds) cost.cachedValues += valueCount(source?.column(id));
       }
       cost.windows += hasPoints ? 1 : 0;
@@ -190,7 +201,8 @@ export class StorageView implements SeriesView {
     const { policyId, seriesId } = series;
     const { startHour, spans } = window;
     const at = { policyId, startHour, seriesId };
-    const first = spans === 0 ? undefined : firstBlock(this.#snapshot, at, { from, to, spans });
+    const first =
+      spans === 0 ? undefined : readEarliestBlockInRange(this.#snapshot, at, { from, to, spans });
     if (first === undefined || first.lastOffset >= to) return undefined;
     const range = { from, to: first.lastOffset };
     return { ...range, sources: this.#sourcesOf(series, window, range) };
@@ -218,7 +230,7 @@ export class StorageView implements SeriesView {
       return { from, to: range.to, sources };
     }
     if (spans > 0) {
-      from = Math.max(from, latestBlockStart(this.#snapshot, at, { ...range, spans }) ?? 0);
+      from = Math.max(from, latestBlockStartOffset(this.#snapshot, at, { ...range, spans }) ?? 0);
     }
     if (from === range.from) return undefined;
     const end = { from, to: range.to };
@@ -233,8 +245,8 @@ export class StorageView implements SeriesView {
       const { spans, newest } = stats;
       const hasNewest = newest === 1;
       const at = { policyId, startHour };
-      const ahead = spans === 0 ? undefined : new BlockReadAhead(this.#snapshot, at);
-      windows.set(startHour, { startHour, spans, hasNewest, ahead, heads: [] });
+      const readAhead = spans === 0 ? undefined : new BlockReadAhead(this.#snapshot, at);
+      windows.set(startHour, { startHour, spans, hasNewest, ahead: readAhead, heads: [] });
     }
     for (const part of this.#heads) {
       for (const window of part.windows) {
@@ -259,7 +271,12 @@ function headSources(
 ): readonly PointSource[] {
   const sources: PointSource[] = [];
   for (const { part, window } of heads) {
-    const source = HeadSource.of(part.head, window, { seriesId, end: part.rows, from, to });
+    const source = HeadBufferPointSource.of(part.head, window, {
+      seriesId,
+      end: part.rows,
+      from,
+      to,
+    });
     if (source !== undefined) sources.push(source);
   }
   return sources;
@@ -274,7 +291,7 @@ function offsetsIn(
   startHour: number,
   span: { readonly from: bigint; readonly to: bigint },
 ): { from: number; to: number } {
-  const start = BigInt(startHour) * HOUR_NS_BIG;
+  const start = BigInt(startHour) * HOUR_NS_BIGINT;
   const from = span.from > start ? span.from - start : 0n;
   const to = span.to - start < OFFSET_END_BIG ? span.to - start : OFFSET_END_BIG;
   return { from: Number(from), to: Number(to) };

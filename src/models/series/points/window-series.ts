@@ -1,30 +1,30 @@
 /** Finds the series that have points in a window, and checks whether they have points elsewhere. */
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { DropMarkers } from "./drop-markers.ts";
+import type { DropMarkerRegistry } from "./drop-markers.ts";
 import type { HeadBuffer } from "./head.ts";
 import {
-  allBlockDurationClasses,
-  blockRangesBetween,
-  windowBlocksRange,
+  allBlockDurationsMask,
+  blockKeyRangesForTimeRange,
+  windowBlocksKeyRange,
   readBlockKey,
-  policyWindowsRange,
+  policyWindowsKeyRange,
 } from "../catalog/rows.ts";
-import type { WindowId } from "../catalog/rows.ts";
+import type { TimeWindowId } from "../catalog/rows.ts";
 import { NO_ROW } from "../index/newest-row-by-series.ts";
-import { readWindows } from "./window-stats.ts";
+import { readWindowsWithStats } from "./window-stats.ts";
 
-const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationClasses };
+const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
 
 /** Returns up to `limit` ascending ids, starting at `from`, of series with blocks in the window. */
-export function seriesWithBlocks(
+export function listSeriesIdsWithBlocks(
   view: ReadView,
-  at: WindowId,
+  at: TimeWindowId,
   { from, limit }: { readonly from: number; readonly limit: number },
 ): number[] {
   const ids: number[] = [];
   let next = from;
   while (ids.length < limit && next <= 0xffffffff) {
-    const { start, end } = windowBlocksRange(at, next);
+    const { start, end } = windowBlocksKeyRange(at, next);
     const [row] = view.range(start, end, { limit: 1 });
     if (row === undefined) break;
     const { seriesId } = readBlockKey(row[0]);
@@ -37,17 +37,17 @@ export function seriesWithBlocks(
 export interface SeriesPresenceQuery {
   readonly seriesId: number;
   readonly policyIds: readonly number[];
-  readonly but?: WindowId | undefined;
+  readonly but?: TimeWindowId | undefined;
 }
 
 /** Returns whether a series has points in any window of the given policies except `series.but`. */
 export function hasPointsInOtherWindows(
   view: ReadView,
   series: SeriesPresenceQuery,
-  recent: { readonly heads: readonly HeadBuffer[]; readonly drops: DropMarkers },
+  recent: { readonly heads: readonly HeadBuffer[]; readonly drops: DropMarkerRegistry },
 ): boolean {
   const { seriesId, policyIds, but } = series;
-  const isElsewhere = ({ policyId, startHour }: WindowId): boolean => {
+  const isElsewhere = ({ policyId, startHour }: TimeWindowId): boolean => {
     return policyId !== but?.policyId || startHour !== but.startHour;
   };
   for (const head of recent.heads) {
@@ -58,9 +58,9 @@ export function hasPointsInOtherWindows(
     }
   }
   return policyIds.some((policyId) => {
-    for (const window of readWindows(view, policyWindowsRange(policyId))) {
+    for (const window of readWindowsWithStats(view, policyWindowsKeyRange(policyId))) {
       if (!isElsewhere(window)) continue;
-      const ranges = blockRangesBetween({ ...window, seriesId }, wholeWindow);
+      const ranges = blockKeyRangesForTimeRange({ ...window, seriesId }, wholeWindow);
       for (const { start, end } of ranges) {
         for (const _row of view.range(start, end, { limit: 1 })) return true;
       }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { policyWindowsRange } from "../catalog/rows.ts";
+import { policyWindowsKeyRange } from "../catalog/rows.ts";
 import {
   emptyWindowStats,
   readWindowStats,
-  readWindows,
+  readWindowsWithStats,
   writeWindowStats,
 } from "./window-stats.ts";
 
@@ -23,9 +23,9 @@ test("writeWindowStats() round-trips, and stores no row for an empty window", as
   };
   shard.run((tx) => writeWindowStats(tx, at, stats));
   assert.deepEqual(readWindowStats(shard.tip, at), stats);
-  assert.deepEqual(readWindows(shard.tip, policyWindowsRange(3)), [{ ...at, stats }]);
+  assert.deepEqual(readWindowsWithStats(shard.tip, policyWindowsKeyRange(3)), [{ ...at, stats }]);
   shard.run((tx) => writeWindowStats(tx, at, emptyWindowStats));
-  assert.deepEqual(readWindows(shard.tip, policyWindowsRange(3)), []);
+  assert.deepEqual(readWindowsWithStats(shard.tip, policyWindowsKeyRange(3)), []);
   assert.deepEqual(readWindowStats(shard.tip, at), emptyWindowStats);
   await shard.close();
 });

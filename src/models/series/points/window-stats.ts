@@ -13,8 +13,8 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { readWindowStatsKey, windowStatsKey, policyWindowsRange } from "../catalog/rows.ts";
-import type { KeyRange, WindowId } from "../catalog/rows.ts";
+import { readWindowStatsKey, windowStatsKey, policyWindowsKeyRange } from "../catalog/rows.ts";
+import type { KeyRange, TimeWindowId } from "../catalog/rows.ts";
 import { corruptPointsError, SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 
 const FORMAT = 1;
@@ -31,7 +31,7 @@ export interface WindowStats {
   readonly newest: number;
 }
 
-export interface StoredWindow extends WindowId {
+export interface TimeWindowWithStats extends TimeWindowId {
   readonly stats: WindowStats;
 }
 
@@ -46,13 +46,13 @@ export const emptyWindowStats: WindowStats = {
   newest: 0,
 };
 
-export function readWindowStats(view: ReadView, at: WindowId): WindowStats {
+export function readWindowStats(view: ReadView, at: TimeWindowId): WindowStats {
   const bytes = view.get(windowStatsKey(at));
   return bytes === undefined ? emptyWindowStats : decode(bytes);
 }
 
 /** Stores a window's statistics, or deletes them if the window has no blocks. */
-export function writeWindowStats(tx: Transaction, at: WindowId, stats: WindowStats): void {
+export function writeWindowStats(tx: Transaction, at: TimeWindowId, stats: WindowStats): void {
   if (stats.blocks === 0) return tx.delete(windowStatsKey(at));
   const writer = new SeriesByteWriter();
   writer.u8(FORMAT);
@@ -63,19 +63,22 @@ export function writeWindowStats(tx: Transaction, at: WindowId, stats: WindowSta
 }
 
 /** Returns the windows in a key range, ordered by policy and time. */
-export function readWindows(view: ReadView, range: KeyRange): readonly StoredWindow[] {
+export function readWindowsWithStats(
+  view: ReadView,
+  range: KeyRange,
+): readonly TimeWindowWithStats[] {
   return Array.from(view.range(range.start, range.end), ([key, bytes]) => {
     return { ...readWindowStatsKey(key), stats: decode(bytes) };
   });
 }
 
 /** Caches the windows of each policy for all views of the same database state. */
-export class WindowCache {
-  readonly #windows = new Map<number, readonly StoredWindow[]>();
+export class PolicyTimeWindowCache {
+  readonly #windows = new Map<number, readonly TimeWindowWithStats[]>();
 
-  of(view: ReadView, policyId: number): readonly StoredWindow[] {
+  of(view: ReadView, policyId: number): readonly TimeWindowWithStats[] {
     return getOrCreate(this.#windows, policyId, () =>
-      readWindows(view, policyWindowsRange(policyId)),
+      readWindowsWithStats(view, policyWindowsKeyRange(policyId)),
     );
   }
 }

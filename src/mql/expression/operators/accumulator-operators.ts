@@ -9,11 +9,11 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { interruptibleLoop, finishInterruptibly, shouldYieldToEventLoop } from "../../pauses.ts";
 import type { Pausable } from "../../steps.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, defineVariadicOperator } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import { createCompositeExpression, defineVariadicOperator } from "../operator.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
 import { PercentileAccumulator, parsePercentileSpec } from "../percentile.ts";
-import type { MaybeValue } from "../scope.ts";
-import { addNowOrInSteps, valueAccumulators } from "../value-accumulators.ts";
+import type { ValueOrMissing } from "../scope.ts";
+import { accumulatePausablyIfLarge, accumulatorFactories } from "../value-accumulators.ts";
 import type { ValueAccumulator } from "../value-accumulators.ts";
 
 export const accumulatorOperators: OperatorTable = {
@@ -27,20 +27,21 @@ export const accumulatorOperators: OperatorTable = {
   $percentile: compilePercentile,
 };
 
-function accumulating(name: string): Operator {
+function accumulating(name: string): OperatorCompiler {
   return defineVariadicOperator((values, { scope }) => {
-    const accumulator = must(valueAccumulators.get(name))(scope.query.collation);
+    const accumulator = must(accumulatorFactories.get(name))(scope.query.collation);
     const [only] = values;
-    const elements: readonly MaybeValue[] = values.length === 1 && isArray(only) ? only : values;
+    const elements: readonly ValueOrMissing[] =
+      values.length === 1 && isArray(only) ? only : values;
     scope.work.countCopies(elements.length);
     return accumulated(accumulator, elements);
   });
 }
 
-function compilePercentile(argument: BsonValue, { name, scope }: OperatorCall): Expression {
+function compilePercentile(argument: BsonValue, { name, scope }: OperatorCallContext): Expression {
   const rule = parsePercentileSpec(name, argument, scope);
   const input = scope.compile(rule.input);
-  return compositeExpression([input], (document, variables) => {
+  return createCompositeExpression([input], (document, variables) => {
     const value = input.evaluate(document, variables);
     const elements = isArray(value) ? value : [value];
     scope.work.count(elements.length);
@@ -51,7 +52,10 @@ function compilePercentile(argument: BsonValue, { name, scope }: OperatorCall): 
 /** Lists up to this length are accumulated in a plain loop that cannot yield to the event loop. */
 const SHORT_LENGTH = 64;
 
-function accumulated(accumulator: ValueAccumulator, elements: readonly MaybeValue[]): MaybeValue {
+function accumulated(
+  accumulator: ValueAccumulator,
+  elements: readonly ValueOrMissing[],
+): ValueOrMissing {
   if (accumulator.addInSteps !== undefined && elements.some((each) => typeof each !== "number")) {
     return finishInterruptibly(accumulatedInSteps(accumulator, elements));
   }
@@ -66,10 +70,10 @@ function accumulated(accumulator: ValueAccumulator, elements: readonly MaybeValu
 
 function* accumulatedInSteps(
   accumulator: ValueAccumulator,
-  all: readonly MaybeValue[],
-): Pausable<MaybeValue> {
+  all: readonly ValueOrMissing[],
+): Pausable<ValueOrMissing> {
   for (const element of all) {
-    const steps = addNowOrInSteps(accumulator, element);
+    const steps = accumulatePausablyIfLarge(accumulator, element);
     if (steps !== undefined) yield* steps;
     if (shouldYieldToEventLoop()) yield undefined;
   }

@@ -20,9 +20,9 @@ import { BsonDate, Decimal128, Double, isNumeric, typeNameOfValue } from "../../
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import { defineBinaryOperator, defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
-import type { Operator, OperatorTable } from "../operator.ts";
+import type { OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 
 export const arithmeticOperators: OperatorTable = {
   $add: defineVariadicOperator(sum),
@@ -42,7 +42,7 @@ export const arithmeticOperators: OperatorTable = {
 };
 
 /** Declares an operator on one number. It returns null for a null or missing operand. */
-export function defineNumericOperator(apply: (value: BsonNumber) => BsonNumber): Operator {
+export function defineNumericOperator(apply: (value: BsonNumber) => BsonNumber): OperatorCompiler {
   return defineUnaryOperator((value, { name }) => {
     if (isNumeric(value)) return apply(value);
     if (isNullish(value)) return null;
@@ -59,7 +59,7 @@ function dateAt(ms: number, name: string): BsonDate {
   throw mqlError("Overflow", `date overflow in ${name}`);
 }
 
-function sum(values: readonly MaybeValue[]): MaybeValue {
+function sum(values: readonly ValueOrMissing[]): ValueOrMissing {
   let total: BsonNumber = 0;
   let hasDate = false;
   let isShort = true;
@@ -86,7 +86,7 @@ function roundedDouble(value: BsonNumber): number {
   return toDouble(round(value, "even") ?? value);
 }
 
-function difference(a: MaybeValue, b: MaybeValue): MaybeValue {
+function difference(a: ValueOrMissing, b: ValueOrMissing): ValueOrMissing {
   if (isNullish(a) || isNullish(b)) return null;
   if (isNumeric(a) && isNumeric(b)) return subtract(a, b);
   if (a instanceof BsonDate) {
@@ -99,7 +99,7 @@ function difference(a: MaybeValue, b: MaybeValue): MaybeValue {
   );
 }
 
-function product(values: readonly MaybeValue[]): MaybeValue {
+function product(values: readonly ValueOrMissing[]): ValueOrMissing {
   let total: BsonNumber = 1;
   let isShort = true;
   for (const value of values) {
@@ -114,7 +114,7 @@ function product(values: readonly MaybeValue[]): MaybeValue {
   return isShort && typeof total === "bigint" ? narrowestInteger(total) : total;
 }
 
-function quotient(a: MaybeValue, b: MaybeValue): MaybeValue {
+function quotient(a: ValueOrMissing, b: ValueOrMissing): ValueOrMissing {
   if (isNumeric(a) && isNumeric(b)) {
     if (isZero(b)) throw mqlError("BadValue", "can't $divide by zero");
     return divide(a, b);
@@ -124,7 +124,7 @@ function quotient(a: MaybeValue, b: MaybeValue): MaybeValue {
   throw mqlError("TypeMismatch", `$divide only supports numeric types, not ${types}`);
 }
 
-function remainder(a: MaybeValue, b: MaybeValue): MaybeValue {
+function remainder(a: ValueOrMissing, b: ValueOrMissing): ValueOrMissing {
   if (isNumeric(a) && isNumeric(b)) {
     // An integer dividend keeps its type if the divisor is a double with a 32-bit integer value.
     if (!isZero(b)) return modulo(a, isInteger(a) && b instanceof Double ? b.value : b);
@@ -140,7 +140,7 @@ const PLACES_MIN = -20;
 const PLACES_MAX = 100;
 
 /** Declares $round or $trunc, whose operands are [value, places]. */
-function rounding(mode: "even" | "cut"): Operator {
+function rounding(mode: "even" | "cut"): OperatorCompiler {
   return defineVariadicOperator(
     (values, { name }) => {
       const [value, places] = values.length === 1 ? [values[0], 0] : values;

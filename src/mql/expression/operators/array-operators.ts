@@ -8,15 +8,15 @@ import { showValue } from "../../show-value.ts";
 import type { Expression } from "../expression.ts";
 import {
   defineBinaryOperator,
-  compositeExpression,
+  createCompositeExpression,
   compileOperands,
   defineUnaryOperator,
   defineVariadicOperator,
 } from "../operator.ts";
-import type { OperatorCall, OperatorTable } from "../operator.ts";
+import type { OperatorCallContext, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
-import { int32Of } from "../integer-argument.ts";
+import type { ValueOrMissing } from "../scope.ts";
+import { toInt32IfExact } from "../integer-argument.ts";
 import { checkElementCount } from "../expression-limits.ts";
 
 /** Arrays up to this length are searched in a plain loop that cannot yield to the event loop. */
@@ -37,7 +37,7 @@ export const arrayOperators: OperatorTable = {
       );
     }
     scope.work.countCopies(array.length);
-    const isSame = (element: MaybeValue): boolean => scope.compare(value, element) === 0;
+    const isSame = (element: ValueOrMissing): boolean => scope.compare(value, element) === 0;
     if (array.length <= SHORT_LENGTH) return array.some(isSame);
     let isFound = false;
     return interruptibleLoop(
@@ -81,10 +81,10 @@ export const arrayOperators: OperatorTable = {
   }),
 };
 
-function compileSize(argument: BsonValue, call: OperatorCall): Expression {
+function compileSize(argument: BsonValue, call: OperatorCallContext): Expression {
   const operands = compileOperands(argument, call, { min: 1, max: 1 });
   const [operand] = operands as [Expression];
-  return compositeExpression(operands, (document, variables) => {
+  return createCompositeExpression(operands, (document, variables) => {
     const length = operand.lengthIn?.(document);
     if (length !== undefined) return length;
     const value = operand.evaluate(document, variables);
@@ -94,7 +94,7 @@ function compileSize(argument: BsonValue, call: OperatorCall): Expression {
   });
 }
 
-function elementAt(array: MaybeValue, position: MaybeValue): MaybeValue {
+function elementAt(array: ValueOrMissing, position: ValueOrMissing): ValueOrMissing {
   if (isNullish(array) || isNullish(position)) return null;
   if (!isArray(array)) {
     const text = "$arrayElemAt's first argument must be an array, but is";
@@ -104,7 +104,7 @@ function elementAt(array: MaybeValue, position: MaybeValue): MaybeValue {
     const text = "$arrayElemAt's second argument must be a numeric value, but is";
     throw mqlError(28690, `${text} ${typeNameOfValue(position)}`);
   }
-  const at = int32Of(position);
+  const at = toInt32IfExact(position);
   if (at === undefined) {
     const text = "$arrayElemAt's second argument must be representable as a 32-bit integer";
     throw mqlError(28691, `${text}: ${showValue(position)}`);
@@ -112,16 +112,16 @@ function elementAt(array: MaybeValue, position: MaybeValue): MaybeValue {
   return array.at(at);
 }
 
-function endOf(value: MaybeValue, { name }: OperatorCall, at: 0 | -1): MaybeValue {
+function endOf(value: ValueOrMissing, { name }: OperatorCallContext, at: 0 | -1): ValueOrMissing {
   if (isNullish(value)) return null;
   if (isArray(value)) return value.at(at);
   throw mqlError(28689, `${name}'s argument must be an array, but is ${typeNameOfValue(value)}`);
 }
 
 export function concatArrays(
-  values: readonly MaybeValue[],
-  { name, scope }: OperatorCall,
-): MaybeValue {
+  values: readonly ValueOrMissing[],
+  { name, scope }: OperatorCallContext,
+): ValueOrMissing {
   let length = 0;
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -139,9 +139,9 @@ export function concatArrays(
 }
 
 function indexOf(
-  [array, wanted, ...bounds]: readonly MaybeValue[],
-  { scope }: OperatorCall,
-): MaybeValue {
+  [array, wanted, ...bounds]: readonly ValueOrMissing[],
+  { scope }: OperatorCallContext,
+): ValueOrMissing {
   if (isNullish(array)) return null;
   if (!isArray(array)) {
     const text = "$indexOfArray requires an array as a first argument, found";
@@ -159,12 +159,12 @@ function indexOf(
 
 /** Validates the optional start and end indexes of $indexOfArray, $indexOfBytes and $indexOfCP. */
 export function parseIndexOfBounds(
-  bounds: readonly MaybeValue[],
+  bounds: readonly ValueOrMissing[],
   name: string,
 ): readonly [start: number, end: number] {
   const [start = 0, end = Number.POSITIVE_INFINITY] = bounds.map((bound, position) => {
     const which = position === 0 ? "starting" : "ending";
-    const at = int32Of(bound);
+    const at = toInt32IfExact(bound);
     if (at === undefined) {
       const found = `found a value of type: ${typeNameOfValue(bound)}, with value: ${showValue(bound)}`;
       throw mqlError(40096, `${name} requires an integral ${which} index, ${found}`);
@@ -175,7 +175,10 @@ export function parseIndexOfBounds(
   return [start, end];
 }
 
-function range(values: readonly MaybeValue[], { name, scope }: OperatorCall): MaybeValue {
+function range(
+  values: readonly ValueOrMissing[],
+  { name, scope }: OperatorCallContext,
+): ValueOrMissing {
   const start = rangePart(values[0], "starting", 34443);
   const end = rangePart(values[1], "ending", 34445);
   const step = values.length < 3 ? 1 : rangePart(values[2], "step", 34447);
@@ -195,8 +198,8 @@ function range(values: readonly MaybeValue[], { name, scope }: OperatorCall): Ma
  * Validates an operand of $range. The error code is `code` for a non-number, and `code + 1` for a
  * number that is not a 32-bit integer.
  */
-function rangePart(value: MaybeValue, which: string, code: number): number {
-  const part = int32Of(value);
+function rangePart(value: ValueOrMissing, which: string, code: number): number {
+  const part = toInt32IfExact(value);
   if (part !== undefined) return part;
   const article = which === "ending" ? "an" : "a";
   if (!isNumeric(value)) {
@@ -207,7 +210,7 @@ function rangePart(value: MaybeValue, which: string, code: number): number {
   throw mqlError(code + 1, `${text} 32-bit integer, found value: ${showValue(value)}`);
 }
 
-function slice(values: readonly MaybeValue[], { scope }: OperatorCall): MaybeValue {
+function slice(values: readonly ValueOrMissing[], { scope }: OperatorCallContext): ValueOrMissing {
   if (values.some(isNullish)) return null;
   const [array] = values;
   if (!isArray(array)) {
@@ -223,8 +226,8 @@ function slice(values: readonly MaybeValue[], { scope }: OperatorCall): MaybeVal
   return array.slice(start, start + count);
 }
 
-function slicePart(value: MaybeValue, which: string, code: number): number {
-  const part = int32Of(value);
+function slicePart(value: ValueOrMissing, which: string, code: number): number {
+  const part = toInt32IfExact(value);
   if (part !== undefined) return part;
   if (!isNumeric(value)) {
     const text = `${which} argument to $slice must be numeric, but is of type`;
@@ -234,7 +237,7 @@ function slicePart(value: MaybeValue, which: string, code: number): number {
   throw mqlError(code + 1, `${text}: ${showValue(value)}`);
 }
 
-function toObject(array: MaybeValue): MaybeValue {
+function toObject(array: ValueOrMissing): ValueOrMissing {
   if (isNullish(array)) return null;
   if (!isArray(array)) {
     throw mqlError(

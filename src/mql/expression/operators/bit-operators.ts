@@ -3,9 +3,9 @@ import { isInteger } from "../../../bson/arithmetic.ts";
 import { isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
-import type { Operator, OperatorTable } from "../operator.ts";
+import type { OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 
 export const bitOperators: OperatorTable = {
   $bitAnd: combining(-1, (a, b) => a & b),
@@ -22,7 +22,7 @@ export const bitOperators: OperatorTable = {
   }),
 };
 
-function integerOf(value: MaybeValue): number | bigint | undefined {
+function integerOf(value: ValueOrMissing): number | bigint | undefined {
   return isNumeric(value) && isInteger(value) ? value : undefined;
 }
 
@@ -30,7 +30,7 @@ function integerOf(value: MaybeValue): number | bigint | undefined {
  * Declares a bitwise operator. The result is an int64 if any operand is an int64, and an int32
  * otherwise.
  */
-function combining(none: number, combine: (a: bigint, b: bigint) => bigint): Operator {
+function combining(none: number, combine: (a: bigint, b: bigint) => bigint): OperatorCompiler {
   return defineVariadicOperator((values, { name }) => {
     let result = BigInt(none);
     let isLong = false;

@@ -12,17 +12,17 @@ import { mqlError } from "../../mql-error.ts";
 import type { Expression } from "../expression.ts";
 import {
   defineBinaryOperator,
-  compositeExpression,
+  createCompositeExpression,
   constantExpression,
   fieldsReadBy,
   compileOperands,
   parseParameters,
   defineUnaryOperator,
 } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
-import { checkNewVariable } from "../references.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
+import { checkUserVariableName } from "../references.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 import { checkValueSize } from "../expression-limits.ts";
 
 export const conditionOperators: OperatorTable = {
@@ -45,21 +45,21 @@ export const conditionOperators: OperatorTable = {
 };
 
 /** Converts a value to a boolean. Everything except false, missing, null and zero is true. */
-export function isTruthy(value: MaybeValue): boolean {
+export function isTruthy(value: ValueOrMissing): boolean {
   if (typeof value === "boolean") return value;
   if (value === undefined || value === null || value === undefinedValue) return false;
   return !isNumeric(value) || !isZero(value);
 }
 
-function comparison(answer: (order: number) => boolean | number): Operator {
+function comparison(answer: (order: number) => boolean | number): OperatorCompiler {
   return defineBinaryOperator((a, b, { scope }) => answer(scope.compare(a, b)));
 }
 
 /** Declares $and or $or. Evaluation stops at the first operand whose truth value is `decisive`. */
-function junction(decisive: boolean): Operator {
+function junction(decisive: boolean): OperatorCompiler {
   return (argument, call) => {
     const operands = compileOperands(argument, call);
-    return compositeExpression(operands, (document, variables) => {
+    return createCompositeExpression(operands, (document, variables) => {
       for (const operand of operands) {
         if (isTruthy(operand.evaluate(document, variables)) === decisive) return decisive;
       }
@@ -68,18 +68,21 @@ function junction(decisive: boolean): Operator {
   };
 }
 
-function compileCond(argument: BsonValue, call: OperatorCall): Expression {
+function compileCond(argument: BsonValue, call: OperatorCallContext): Expression {
   const operands = isDocument(argument)
     ? condOperands(argument, call)
     : compileOperands(argument, call, { min: 3, max: 3 });
   const [condition, then, otherwise] = operands as [Expression, Expression, Expression];
-  return compositeExpression(operands, (document, variables) => {
+  return createCompositeExpression(operands, (document, variables) => {
     const chosen = isTruthy(condition.evaluate(document, variables)) ? then : otherwise;
     return chosen.evaluate(document, variables);
   });
 }
 
-function condOperands(argument: ReadonlyMap<string, BsonValue>, call: OperatorCall): Expression[] {
+function condOperands(
+  argument: ReadonlyMap<string, BsonValue>,
+  call: OperatorCallContext,
+): Expression[] {
   // An operator document counts as a single operand, so this throws the error for a wrong operand
   // count.
   const [first = ""] = argument.keys();
@@ -97,14 +100,14 @@ function condOperands(argument: ReadonlyMap<string, BsonValue>, call: OperatorCa
   }
 }
 
-function compileIfNull(argument: BsonValue, call: OperatorCall): Expression {
+function compileIfNull(argument: BsonValue, call: OperatorCallContext): Expression {
   const operands = compileOperands(argument, call);
   if (operands.length < 2) {
     const text = `$ifNull needs at least two arguments, had: ${operands.length}`;
     throw mqlError(1257300, text);
   }
   const last = operands.at(-1) as Expression;
-  return compositeExpression(operands, (document, variables) => {
+  return createCompositeExpression(operands, (document, variables) => {
     for (const operand of operands) {
       const value = operand.evaluate(document, variables);
       if (operand === last || !isNullish(value)) return value;
@@ -118,7 +121,7 @@ interface Branch {
   readonly result: Expression;
 }
 
-function compileSwitch(argument: BsonValue, { scope }: OperatorCall): Expression {
+function compileSwitch(argument: BsonValue, { scope }: OperatorCallContext): Expression {
   if (!isDocument(argument)) {
     throw mqlError(
       40060,
@@ -143,7 +146,7 @@ function compileSwitch(argument: BsonValue, { scope }: OperatorCall): Expression
   const otherwise = given === undefined ? undefined : scope.compile(given);
   const parts = branches.flatMap(({ condition, result }) => [condition, result]);
   if (otherwise !== undefined) parts.push(otherwise);
-  return compositeExpression(parts, (document, variables) => {
+  return createCompositeExpression(parts, (document, variables) => {
     for (const { condition, result } of branches) {
       if (isTruthy(condition.evaluate(document, variables))) {
         return result.evaluate(document, variables);
@@ -177,7 +180,7 @@ function branchParts(branch: BsonValue): readonly [BsonValue, BsonValue] {
   return [condition, then];
 }
 
-function compileLet(argument: BsonValue, call: OperatorCall): Expression {
+function compileLet(argument: BsonValue, call: OperatorCallContext): Expression {
   const codes = { notDocument: 16874, unknown: 16875, missing: [16876, 16877] };
   const given = parseParameters(argument, call, { required: ["vars", "in"], codes, isOld: true });
   const vars = given.get("vars") as BsonValue;
@@ -186,7 +189,7 @@ function compileLet(argument: BsonValue, call: OperatorCall): Expression {
     throw mqlError(10065, text);
   }
   const values = [...vars].map(([name, value]) => {
-    checkNewVariable(name);
+    checkUserVariableName(name);
     const own = call.scope.compile(value);
     // The size check is wrapped as an operand, so that it is not repeated after each interruption
     // in the `in` expression.

@@ -13,11 +13,16 @@ import {
   parseWeekdayArgument,
   parseZoneArgument,
 } from "../date-arguments.ts";
-import { addTimeUnits, countTimeUnits, truncateTime } from "../date-arithmetic.ts";
+import { addTimeUnits, countTimeUnitsBetween, truncateTime } from "../date-arithmetic.ts";
 import { defineNamedArgsOperator } from "../operator.ts";
-import type { OperatorCall, ParameterValues, Operator, OperatorTable } from "../operator.ts";
+import type {
+  OperatorCallContext,
+  ParameterValues,
+  OperatorCompiler,
+  OperatorTable,
+} from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 
 export const dateOperators: OperatorTable = {
   $dateAdd: dateAddOperator(1),
@@ -50,11 +55,11 @@ export function hasNullishParameter(given: ParameterValues<string>, except?: str
   return Object.entries(given).some(([name, value]) => name !== except && isNullish(value));
 }
 
-export function timeZoneParameter({ timezone }: ParameterValues<"timezone">): TimeZone {
+export function parseTimeZoneParameter({ timezone }: ParameterValues<"timezone">): TimeZone {
   return timezone === undefined ? utc : parseZoneArgument(timezone);
 }
 
-function dateAddOperator(sign: 1 | -1): Operator {
+function dateAddOperator(sign: 1 | -1): OperatorCompiler {
   const parameters = {
     required: ["startDate", "unit", "amount"],
     optional: ["timezone"],
@@ -79,7 +84,7 @@ function dateAddOperator(sign: 1 | -1): Operator {
     if (amount === undefined) {
       throw mqlError(5166405, `${name} expects integer amount of time units`);
     }
-    const zone = timeZoneParameter(given);
+    const zone = parseTimeZoneParameter(given);
     const number = Number(amount) * sign;
     const moved =
       Math.abs(number) > ZONED_TIME_MS_MAX
@@ -92,8 +97,8 @@ function dateAddOperator(sign: 1 | -1): Operator {
 
 function difference(
   given: ParameterValues<"startDate" | "endDate" | "unit" | "timezone" | "startOfWeek">,
-  { name }: OperatorCall,
-): MaybeValue {
+  { name }: OperatorCallContext,
+): ValueOrMissing {
   if (hasNullishParameter(given, "startOfWeek")) return null;
   const start = dateFor(given.startDate, "startDate");
   const end = dateFor(given.endDate, "endDate");
@@ -101,10 +106,14 @@ function difference(
   const first = unit === "week" ? firstDayOfWeek(given, name) : 0;
   if (first === undefined) return null;
   return BigInt(
-    countTimeUnits([start, end], { unit, zone: timeZoneParameter(given), startOfWeek: first }),
+    countTimeUnitsBetween([start, end], {
+      unit,
+      zone: parseTimeZoneParameter(given),
+      startOfWeek: first,
+    }),
   );
 
-  function dateFor(value: MaybeValue, parameter: string): number {
+  function dateFor(value: ValueOrMissing, parameter: string): number {
     const time = unixMsOfValue(value);
     if (time !== undefined) return time;
     const text = `${name} requires '${parameter}' to be a date, but got`;
@@ -121,8 +130,8 @@ function firstDayOfWeek(given: ParameterValues<"startOfWeek">, name: string): nu
 
 function truncation(
   given: ParameterValues<"date" | "unit" | "binSize" | "timezone" | "startOfWeek">,
-  { name }: OperatorCall,
-): MaybeValue {
+  { name }: OperatorCallContext,
+): ValueOrMissing {
   if (hasNullishParameter(given, "startOfWeek")) return null;
   const unit = parseUnitArgument(given.unit, name);
   const first = unit === "week" ? firstDayOfWeek(given, name) : 0;
@@ -133,12 +142,12 @@ function truncation(
     throw mqlError(5439012, `${text} ${typeNameOfValue(given.date)}`);
   }
   const binSize = binSizeOf(given.binSize ?? 1, name);
-  const zone = timeZoneParameter(given);
+  const zone = parseTimeZoneParameter(given);
   const start = truncateTime(time, { unit, zone, startOfWeek: first, binSize });
   return new BsonDate(requireTimeInRange(start));
 }
 
-function binSizeOf(value: MaybeValue, name: string): number {
+function binSizeOf(value: ValueOrMissing, name: string): number {
   const size = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (size === undefined) {
     const text = `${name} requires 'binSize' to be a 64-bit integer, but got value`;

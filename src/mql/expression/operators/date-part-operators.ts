@@ -25,11 +25,16 @@ import { requireTimeInRange, parseDateArgument, parseZoneArgument } from "../dat
 import { localTimeFromFields } from "../date-fields.ts";
 import type { DateFields } from "../date-fields.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, defineNamedArgsOperator } from "../operator.ts";
-import type { OperatorCall, ParameterValues, Operator, OperatorTable } from "../operator.ts";
+import { createCompositeExpression, defineNamedArgsOperator } from "../operator.ts";
+import type {
+  OperatorCallContext,
+  ParameterValues,
+  OperatorCompiler,
+  OperatorTable,
+} from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
-import { hasNullishParameter, timeZoneParameter } from "./date-operators.ts";
+import type { ValueOrMissing } from "../scope.ts";
+import { hasNullishParameter, parseTimeZoneParameter } from "./date-operators.ts";
 
 /**
  * Extracts a date part. `local` is the local time in milliseconds, and `days` is the same time in
@@ -92,11 +97,11 @@ export const datePartOperators: OperatorTable = {
  * Declares an operator of the form { $year: "$date" } or { $year: { date: "$date", timezone:
  * "Europe/Berlin" } }.
  */
-function datePart(partOf: PartOf): Operator {
+function datePart(partOf: PartOf): OperatorCompiler {
   return (argument, call) => {
     const [date, timezone] = datePartOperands(argument, call);
     const parts = timezone === undefined ? [date] : [date, timezone];
-    return compositeExpression(parts, (document, variables) => {
+    return createCompositeExpression(parts, (document, variables) => {
       const value = date.evaluate(document, variables);
       const zone = timezone?.evaluate(document, variables);
       if (isNullish(value) || (timezone !== undefined && isNullish(zone))) return null;
@@ -109,7 +114,7 @@ function datePart(partOf: PartOf): Operator {
 
 function datePartOperands(
   argument: BsonValue,
-  { name, scope }: OperatorCall,
+  { name, scope }: OperatorCallContext,
 ): readonly [Expression, Expression | undefined] {
   if (isArray(argument)) {
     const [only] = argument;
@@ -132,14 +137,14 @@ function datePartOperands(
   return [scope.compile(date), timezone === undefined ? undefined : scope.compile(timezone)];
 }
 
-function toParts(given: ParameterValues<"date" | "timezone" | "iso8601">): MaybeValue {
+function toParts(given: ParameterValues<"date" | "timezone" | "iso8601">): ValueOrMissing {
   if (hasNullishParameter(given)) return null;
   const { date, iso8601 = false } = given;
   if (typeof iso8601 !== "boolean") {
     throw mqlError(40521, `iso8601 must evaluate to a bool, found ${typeNameOfValue(iso8601)}`);
   }
   const time = parseDateArgument(date);
-  const local = time + timeZoneParameter(given).offsetAt(time);
+  const local = time + parseTimeZoneParameter(given).offsetAt(time);
   const parts: Readonly<Record<string, PartOf>> = iso8601 ? isoParts : naturalParts;
   const result = new Map<string, BsonValue>();
   for (const [name, partOf] of Object.entries(parts))
@@ -152,7 +157,7 @@ type PartName =
   | (typeof naturalNames)[number]
   | (typeof isoNames)[number];
 
-function compileFromParts(): Operator {
+function compileFromParts(): OperatorCompiler {
   const codes = { notDocument: 40519, unknown: 40518 };
   const optional = [...naturalNames, ...isoNames, ...clockNames, "timezone"] as const;
   const operator = defineNamedArgsOperator(
@@ -184,14 +189,16 @@ function checkMixture(argument: ReadonlyMap<string, BsonValue>): void {
   throw mqlError(code, `$dateFromParts does not allow mixing ${own} dates with ${foreign} dates`);
 }
 
-function fromParts(given: ParameterValues<PartName | "timezone">): MaybeValue {
+function fromParts(given: ParameterValues<PartName | "timezone">): ValueOrMissing {
   if (hasNullishParameter(given)) return null;
   const fields: DateFields = {};
   for (const [name, value] of Object.entries(given)) {
     if (name !== "timezone") fields[name as PartName] = fieldOf(name as PartName, value);
   }
   return new BsonDate(
-    requireTimeInRange(localTimeToInstant(timeZoneParameter(given), localTimeFromFields(fields))),
+    requireTimeInRange(
+      localTimeToInstant(parseTimeZoneParameter(given), localTimeFromFields(fields)),
+    ),
   );
 }
 
@@ -200,7 +207,7 @@ const SHORT_MAX = 32767;
 /** The smallest number of milliseconds that overflows 64 bits when converted to microseconds. */
 const MILLISECONDS_MAX = 2 ** 63 / 1000;
 
-function fieldOf(name: PartName, value: MaybeValue): number {
+function fieldOf(name: PartName, value: ValueOrMissing): number {
   const whole = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (whole === undefined || whole >= 2n ** 63n || whole < -(2n ** 63n)) {
     const found = `${typeNameOfValue(value)} with value ${showValue(value)}`;

@@ -9,8 +9,8 @@ import { defineNamedArgsOperator } from "../operator.ts";
 import type { ParameterValues, OperatorTable } from "../operator.ts";
 import { parseDate } from "../parse-date.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
-import { hasNullishParameter, timeZoneParameter } from "./date-operators.ts";
+import type { ValueOrMissing } from "../scope.ts";
+import { hasNullishParameter, parseTimeZoneParameter } from "./date-operators.ts";
 
 export const dateTextOperators: OperatorTable = {
   $dateToString: defineNamedArgsOperator(
@@ -33,24 +33,24 @@ export const dateTextOperators: OperatorTable = {
   ),
 };
 
-function toText(given: ParameterValues<"date" | "format" | "timezone" | "onNull">): MaybeValue {
+function toText(given: ParameterValues<"date" | "format" | "timezone" | "onNull">): ValueOrMissing {
   const { date, onNull, ...others } = given;
   if (isNullish(date)) return Object.hasOwn(given, "onNull") ? onNull : null;
   if (hasNullishParameter(others)) return null;
-  const zone = timeZoneParameter(given);
+  const zone = parseTimeZoneParameter(given);
   const format = given.format ?? (zone.isUtc ? isoFormat : isoFormat.slice(0, -1));
   if (typeof format !== "string") throw wrongFormat("$dateToString", 18533, format);
   return formatTime(parseDateArgument(date), format, zone);
 }
 
-function wrongFormat(name: string, code: number, format: MaybeValue): Error {
+function wrongFormat(name: string, code: number, format: ValueOrMissing): Error {
   const found = `${typeNameOfValue(format)} with value ${showValue(format)}`;
   return mqlError(code, `${name} requires that 'format' be a string, found: ${found}`);
 }
 
 type Parameter = "dateString" | "format" | "timezone" | "onNull" | "onError";
 
-function fromText(given: ParameterValues<Parameter>): MaybeValue {
+function fromText(given: ParameterValues<Parameter>): ValueOrMissing {
   const { dateString, onNull, onError, ...others } = given;
   if (isNullish(dateString)) return Object.hasOwn(given, "onNull") ? onNull : null;
   if (hasNullishParameter(others)) return null;
@@ -58,7 +58,7 @@ function fromText(given: ParameterValues<Parameter>): MaybeValue {
   if (format !== undefined && typeof format !== "string") {
     throw wrongFormat("$dateFromString", 40684, format);
   }
-  const zone = others.timezone === undefined ? undefined : timeZoneParameter(others);
+  const zone = others.timezone === undefined ? undefined : parseTimeZoneParameter(others);
   try {
     if (typeof dateString !== "string") {
       const found = `${typeNameOfValue(dateString)} with value ${showValue(dateString)}`;

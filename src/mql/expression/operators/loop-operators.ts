@@ -9,12 +9,16 @@ import { showValue } from "../../show-value.ts";
 import type { Expression, Variables } from "../expression.ts";
 import { mentionsVariable } from "../mentions.ts";
 import { fieldsReadBy, parseParameters } from "../operator.ts";
-import type { OperatorCall, OperatorTable, ParameterSpec } from "../operator.ts";
-import { checkNewVariable, wholeDocumentExpression } from "../references.ts";
+import type { OperatorCallContext, OperatorTable, ParameterSpec } from "../operator.ts";
+import { checkUserVariableName, wholeDocumentExpression } from "../references.ts";
 import { isNullish } from "../scope.ts";
-import type { ExpressionScope, MaybeValue } from "../scope.ts";
-import { int32Of } from "../integer-argument.ts";
-import { checkElementCount, SizeLimitedArray, IncrementalSizeCheck } from "../expression-limits.ts";
+import type { ExpressionScope, ValueOrMissing } from "../scope.ts";
+import { toInt32IfExact } from "../integer-argument.ts";
+import {
+  checkElementCount,
+  SizeLimitedArray,
+  IncrementalValueSizeChecker,
+} from "../expression-limits.ts";
 import { concatArrays } from "./array-operators.ts";
 import { isTruthy } from "./condition-operators.ts";
 
@@ -33,14 +37,14 @@ interface Loop {
   readonly body: Body;
   readonly others?: readonly Expression[];
   /** Runs the loop. It is not called if the input is null or missing. */
-  run(round: LoopRun): MaybeValue;
+  run(round: LoopRun): ValueOrMissing;
 }
 
 /** The expression that is evaluated for each element. */
 interface Body {
   readonly fields: Expression["fields"];
   /** Evaluates the body and counts one iteration against the work limit. */
-  evaluate(document: MqlDocument, variables: Variables): MaybeValue;
+  evaluate(document: MqlDocument, variables: Variables): ValueOrMissing;
 }
 
 function bodyOf(value: BsonValue, scope: ExpressionScope): Body {
@@ -61,14 +65,14 @@ function bodyOf(value: BsonValue, scope: ExpressionScope): Body {
 
 /** One evaluation of a loop. */
 interface LoopRun {
-  readonly array: MaybeValue;
+  readonly array: ValueOrMissing;
   /** The current document. It is decoded once in advance if the body reads it. */
   readonly document: MqlDocument;
   /**
    * A copy of the variables, in which the loop sets its loop variables. Subexpressions do not
    * retain the map.
    */
-  readonly variables: Map<string, MaybeValue>;
+  readonly variables: Map<string, ValueOrMissing>;
 }
 
 function loopExpression(
@@ -100,11 +104,11 @@ function elementName(given: ReadonlyMap<string, BsonValue>): string {
   if (typeof name !== "string") {
     throw mqlError("TypeMismatch", `'as' must be a string, but is ${typeNameOfValue(name)}`);
   }
-  checkNewVariable(name);
+  checkUserVariableName(name);
   return name;
 }
 
-function compileMap(argument: BsonValue, call: OperatorCall): Expression {
+function compileMap(argument: BsonValue, call: OperatorCallContext): Expression {
   const parameters: ParameterSpec<"input" | "as" | "in"> = {
     required: ["input", "in"],
     optional: ["as"],
@@ -116,7 +120,7 @@ function compileMap(argument: BsonValue, call: OperatorCall): Expression {
   const { scope } = call;
   const body = bodyOf(given.get("in") as BsonValue, scope.with([name]));
   const input = scope.compile(given.get("input") as BsonValue);
-  const run = ({ array, document, variables }: LoopRun): MaybeValue => {
+  const run = ({ array, document, variables }: LoopRun): ValueOrMissing => {
     const elements = arrayFor("$map", array);
     const results = new SizeLimitedArray("$map");
     const visit = (at: number): void => {
@@ -128,13 +132,13 @@ function compileMap(argument: BsonValue, call: OperatorCall): Expression {
   return loopExpression({ input, body, run }, scope);
 }
 
-function arrayFor(name: string, value: MaybeValue): BsonArray {
+function arrayFor(name: string, value: ValueOrMissing): BsonArray {
   if (isArray(value)) return value;
   const code = name === "$map" ? 16883 : 28651;
   throw mqlError(code, `input to ${name} must be an array not ${typeNameOfValue(value)}`);
 }
 
-function compileFilter(argument: BsonValue, call: OperatorCall): Expression {
+function compileFilter(argument: BsonValue, call: OperatorCallContext): Expression {
   const parameters: ParameterSpec<"input" | "as" | "cond" | "limit"> = {
     required: ["input", "cond"],
     optional: ["as", "limit"],
@@ -147,7 +151,7 @@ function compileFilter(argument: BsonValue, call: OperatorCall): Expression {
   const body = bodyOf(given.get("cond") as BsonValue, scope.with([name]));
   const limit = scope.compile(given.get("limit") ?? null);
   const input = scope.compile(given.get("input") as BsonValue);
-  const run = ({ array, document, variables }: LoopRun): MaybeValue => {
+  const run = ({ array, document, variables }: LoopRun): ValueOrMissing => {
     const found: BsonValue[] = [];
     const elements = arrayFor("$filter", array);
     const countMax = filterLimit(limit.evaluate(document, variables));
@@ -161,9 +165,9 @@ function compileFilter(argument: BsonValue, call: OperatorCall): Expression {
   return loopExpression({ input, body, others: [limit], run }, scope);
 }
 
-function filterLimit(value: MaybeValue): number {
+function filterLimit(value: ValueOrMissing): number {
   if (isNullish(value)) return Number.POSITIVE_INFINITY;
-  const limit = int32Of(value);
+  const limit = toInt32IfExact(value);
   if (limit === undefined) {
     const text = "$filter: limit must be represented as a 32-bit integral value";
     throw mqlError(327391, `${text}: ${showValue(value)}`);
@@ -172,7 +176,7 @@ function filterLimit(value: MaybeValue): number {
   throw mqlError(327392, `$filter: limit must be greater than 0: ${limit}`);
 }
 
-function compileReduce(argument: BsonValue, call: OperatorCall): Expression {
+function compileReduce(argument: BsonValue, call: OperatorCallContext): Expression {
   const given = parseParameters(argument, call, {
     required: ["input", "initialValue", "in"],
     codes: { notDocument: 40075, unknown: 40076, missing: [40077, 40078, 40079] },
@@ -183,13 +187,13 @@ function compileReduce(argument: BsonValue, call: OperatorCall): Expression {
   const appended = appendedBy(step);
   const body = bodyOf(appended ?? step, scope.with(["this", "value"]));
   const input = scope.compile(given.get("input") as BsonValue);
-  const run = ({ array, document, variables }: LoopRun): MaybeValue => {
+  const run = ({ array, document, variables }: LoopRun): ValueOrMissing => {
     if (!isArray(array)) {
       const text = "$reduce requires that 'input' be an array, found";
       throw mqlError(40080, `${text}: ${showValue(array)}`);
     }
     let value = initial.evaluate(document, variables);
-    const steps = new IncrementalSizeCheck("$reduce");
+    const steps = new IncrementalValueSizeChecker("$reduce");
     const append = appended === undefined ? undefined : appender(scope);
     const visit = (at: number): void => {
       variables.set("this", array[at]);
@@ -219,7 +223,9 @@ function appendedBy(step: BsonValue): BsonArray | undefined {
  * Returns an in-place version of $concatArrays for one run of $reduce. The function owns the array
  * that it returns.
  */
-function appender(scope: ExpressionScope): (value: MaybeValue, parts: BsonArray) => MaybeValue {
+function appender(
+  scope: ExpressionScope,
+): (value: ValueOrMissing, parts: BsonArray) => ValueOrMissing {
   const all = new SizeLimitedArray("$reduce");
   return (value, parts) => {
     if (!isArray(value) || !parts.every(isArray)) {

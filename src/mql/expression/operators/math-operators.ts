@@ -17,7 +17,7 @@ import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import {
   arcTangent2,
-  decimalFunctions,
+  decimalTrigFunctions,
   expOfDecimal,
   logOfDecimal,
   logToBase,
@@ -26,9 +26,9 @@ import {
   convertAngleUnit,
 } from "../decimal-functions.ts";
 import { defineBinaryOperator } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 import { defineNumericOperator } from "./arithmetic-operators.ts";
 
 export const mathOperators: OperatorTable = {
@@ -41,22 +41,22 @@ export const mathOperators: OperatorTable = {
   $log10: unaryMathOperator(Math.log10, (value) => logToBase(value, ten), positive(28761)),
   $log: defineBinaryOperator(logarithm),
   $pow: defineBinaryOperator(power),
-  $sin: unaryMathOperator(Math.sin, decimalFunctions.sin, finite),
-  $cos: unaryMathOperator(Math.cos, decimalFunctions.cos, finite),
-  $tan: unaryMathOperator(Math.tan, decimalFunctions.tan, finite),
-  $asin: unaryMathOperator(Math.asin, decimalFunctions.asin, within([-1, 1])),
-  $acos: unaryMathOperator(Math.acos, decimalFunctions.acos, within([-1, 1])),
-  $atan: unaryMathOperator(Math.atan, decimalFunctions.atan),
-  $sinh: unaryMathOperator(Math.sinh, decimalFunctions.sinh),
-  $cosh: unaryMathOperator(Math.cosh, decimalFunctions.cosh),
-  $tanh: unaryMathOperator(Math.tanh, decimalFunctions.tanh),
-  $asinh: unaryMathOperator(Math.asinh, decimalFunctions.asinh),
+  $sin: unaryMathOperator(Math.sin, decimalTrigFunctions.sin, finite),
+  $cos: unaryMathOperator(Math.cos, decimalTrigFunctions.cos, finite),
+  $tan: unaryMathOperator(Math.tan, decimalTrigFunctions.tan, finite),
+  $asin: unaryMathOperator(Math.asin, decimalTrigFunctions.asin, within([-1, 1])),
+  $acos: unaryMathOperator(Math.acos, decimalTrigFunctions.acos, within([-1, 1])),
+  $atan: unaryMathOperator(Math.atan, decimalTrigFunctions.atan),
+  $sinh: unaryMathOperator(Math.sinh, decimalTrigFunctions.sinh),
+  $cosh: unaryMathOperator(Math.cosh, decimalTrigFunctions.cosh),
+  $tanh: unaryMathOperator(Math.tanh, decimalTrigFunctions.tanh),
+  $asinh: unaryMathOperator(Math.asinh, decimalTrigFunctions.asinh),
   $acosh: unaryMathOperator(
     Math.acosh,
-    decimalFunctions.acosh,
+    decimalTrigFunctions.acosh,
     within([1, Number.POSITIVE_INFINITY]),
   ),
-  $atanh: unaryMathOperator(Math.atanh, decimalFunctions.atanh, within([-1, 1])),
+  $atanh: unaryMathOperator(Math.atanh, decimalTrigFunctions.atanh, within([-1, 1])),
   $atan2: defineBinaryOperator(angleOfPoint),
   $degreesToRadians: unaryMathOperator(
     (value) => value * (Math.PI / 180),
@@ -84,7 +84,7 @@ function unaryMathOperator(
   double: (value: number) => number,
   decimal: (value: FiniteDecimal) => Decimal,
   check?: Check,
-): Operator {
+): OperatorCompiler {
   return (argument, call) => {
     const operator = defineNumericOperator((value) => {
       const plain = toDouble(value);
@@ -101,7 +101,7 @@ function unaryMathOperator(
   };
 }
 
-function countDecimals(value: number, { scope }: OperatorCall): void {
+function countDecimals(value: number, { scope }: OperatorCallContext): void {
   scope.work.count(DECIMAL_ROUNDS * (Math.abs(value) > LARGE_ANGLE ? 100 : 1));
 }
 
@@ -132,7 +132,7 @@ function within([min, max]: readonly [number, number]): Check {
 function finiteDecimals(
   a: BsonNumber,
   b: BsonNumber,
-  call: OperatorCall,
+  call: OperatorCallContext,
 ): readonly [FiniteDecimal, FiniteDecimal] | undefined {
   if (!(a instanceof Decimal128) && !(b instanceof Decimal128)) return undefined;
   countDecimals(0, call);
@@ -150,7 +150,11 @@ function resultOf(value: number, a: BsonNumber, b: BsonNumber): BsonNumber {
   return isDecimal ? packDecimal128(toDecimal(value, 34)) : toBsonDouble(value);
 }
 
-function logarithm(value: MaybeValue, base: MaybeValue, call: OperatorCall): MaybeValue {
+function logarithm(
+  value: ValueOrMissing,
+  base: ValueOrMissing,
+  call: OperatorCallContext,
+): ValueOrMissing {
   if (isNullish(value) || isNullish(base)) return null;
   if (!isNumeric(value)) {
     throw mqlError(28756, `$log's argument must be numeric, not ${typeNameOfValue(value)}`);
@@ -170,7 +174,11 @@ function logarithm(value: MaybeValue, base: MaybeValue, call: OperatorCall): May
   return resultOf(Math.log(number) / Math.log(to), value, base);
 }
 
-function power(base: MaybeValue, exponent: MaybeValue, call: OperatorCall): MaybeValue {
+function power(
+  base: ValueOrMissing,
+  exponent: ValueOrMissing,
+  call: OperatorCallContext,
+): ValueOrMissing {
   if (isNullish(base) || isNullish(exponent)) return null;
   if (!isNumeric(base)) {
     throw mqlError(28762, `$pow's base must be numeric, not ${typeNameOfValue(base)}`);
@@ -201,7 +209,11 @@ function wholePower(base: bigint, exponent: bigint): bigint | undefined {
   return BigInt.asIntN(64, result) === result ? result : undefined;
 }
 
-function angleOfPoint(y: MaybeValue, x: MaybeValue, call: OperatorCall): MaybeValue {
+function angleOfPoint(
+  y: ValueOrMissing,
+  x: ValueOrMissing,
+  call: OperatorCallContext,
+): ValueOrMissing {
   if (isNullish(x) || isNullish(y)) return null;
   if (!isNumeric(y) || !isNumeric(x)) {
     const [code, wrong] = isNumeric(y) ? [51045, x] : [51044, y];

@@ -8,11 +8,11 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { interruptIfOverBudget, interruptibleLoop } from "../../pauses.ts";
 import type { Expression } from "../expression.ts";
-import { mergeInto } from "../merge-into.ts";
-import { compositeExpression, parseParameters, defineVariadicOperator } from "../operator.ts";
-import type { OperatorCall, OperatorTable } from "../operator.ts";
+import { mergeDocumentFieldsInto } from "../merge-into.ts";
+import { createCompositeExpression, parseParameters, defineVariadicOperator } from "../operator.ts";
+import type { OperatorCallContext, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 
 export const objectOperators: OperatorTable = {
   $getField: compileGetField,
@@ -31,17 +31,17 @@ export const objectOperators: OperatorTable = {
     const result = new Map<string, BsonValue>();
     return interruptibleLoop(
       values.length,
-      (at) => mergeInto(result, values[at]),
+      (at) => mergeDocumentFieldsInto(result, values[at]),
       () => result,
     );
   }),
 };
 
-function compileGetField(argument: BsonValue, call: OperatorCall): Expression {
+function compileGetField(argument: BsonValue, call: OperatorCallContext): Expression {
   const parts = getFieldParts(argument, call);
   const name = constantName(parts.field, call.name, [5654600, 5654601, 5654602]);
   const input = call.scope.compile(parts.input);
-  return compositeExpression([input], (document, variables) => {
+  return createCompositeExpression([input], (document, variables) => {
     const value = input.evaluate(document, variables);
     if (isDocument(value)) return value.get(name);
     return value === null ? null : undefined;
@@ -79,7 +79,7 @@ function constantName(
  */
 function getFieldParts(
   argument: BsonValue,
-  call: OperatorCall,
+  call: OperatorCallContext,
 ): { readonly field: BsonValue; readonly input: BsonValue } {
   const [first = ""] = isDocument(argument) ? argument.keys() : ["$"];
   if (first.startsWith("$")) return { field: argument, input: "$$CURRENT" };
@@ -90,12 +90,15 @@ function getFieldParts(
   return { field: given.get("field") as BsonValue, input: given.get("input") as BsonValue };
 }
 
-function compileSetField(given: ReadonlyMap<string, BsonValue>, call: OperatorCall): Expression {
+function compileSetField(
+  given: ReadonlyMap<string, BsonValue>,
+  call: OperatorCallContext,
+): Expression {
   const field = given.get("field") as BsonValue;
   const name = constantName(field, call.name, [4161108, 4161106, 4161107]);
   const input = call.scope.compile(given.get("input") as BsonValue);
   const value = call.scope.compile(given.get("value") as BsonValue);
-  return compositeExpression([input, value], (document, variables) => {
+  return createCompositeExpression([input, value], (document, variables) => {
     const source = input.evaluate(document, variables);
     if (isNullish(source)) return null;
     if (!isDocument(source)) {
@@ -106,7 +109,7 @@ function compileSetField(given: ReadonlyMap<string, BsonValue>, call: OperatorCa
   });
 }
 
-function withValue(document: BsonDocument, name: string, value: MaybeValue): BsonDocument {
+function withValue(document: BsonDocument, name: string, value: ValueOrMissing): BsonDocument {
   countCpuWork(2 * document.size);
   interruptIfOverBudget();
   const result = new Map(document);

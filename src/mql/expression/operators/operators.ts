@@ -1,5 +1,5 @@
 /** The table of all expression operators, by name. */
-import type { Operator } from "../operator.ts";
+import type { OperatorCompiler } from "../operator.ts";
 import { accumulatorOperators } from "./accumulator-operators.ts";
 import { arithmeticOperators } from "./arithmetic-operators.ts";
 import { arrayOperators } from "./array-operators.ts";
@@ -11,14 +11,14 @@ import { dateTextOperators } from "./date-text-operators.ts";
 import { mathOperators } from "./math-operators.ts";
 import { loopOperators } from "./loop-operators.ts";
 import { objectOperators } from "./object-operators.ts";
-import { orderOperators } from "./order-operators.ts";
-import { otherOperators } from "./other-operators.ts";
+import { arrayOrderingOperators } from "./order-operators.ts";
+import { randMetaAndScriptOperators } from "./other-operators.ts";
 import { regexOperators } from "./regex-operators.ts";
 import { setOperators } from "./set-operators.ts";
 import { stringOperators } from "./string-operators.ts";
 import { typeOperators } from "./type-operators.ts";
 
-export const expressionOperators: ReadonlyMap<string, Operator> = new Map(
+export const expressionOperators: ReadonlyMap<string, OperatorCompiler> = new Map(
   [
     accumulatorOperators,
     arithmeticOperators,
@@ -31,8 +31,8 @@ export const expressionOperators: ReadonlyMap<string, Operator> = new Map(
     mathOperators,
     loopOperators,
     objectOperators,
-    orderOperators,
-    otherOperators,
+    arrayOrderingOperators,
+    randMetaAndScriptOperators,
     regexOperators,
     setOperators,
     stringOperators,
@@ -44,7 +44,7 @@ export const expressionOperators: ReadonlyMap<string, Operator> = new Map(
  * The fixed CPU cost, in `cpuWorkMeter` units, of operators that take microseconds regardless of
  * their operands.
  */
-export const operatorCosts: ReadonlyMap<string, number> = new Map([
+export const cpuCostByOperator: ReadonlyMap<string, number> = new Map([
   ...[dateOperators, datePartOperators, dateTextOperators, regexOperators, typeOperators]
     .flatMap((family) => Object.keys(family))
     .map((name) => [name, 100] as const),

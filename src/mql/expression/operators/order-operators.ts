@@ -15,17 +15,21 @@ import {
 import { showValue } from "../../show-value.ts";
 import { sortedInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
-import { parseElementCount, elementCountParameters } from "../element-count.ts";
+import { parseElementCount, nAndInputParameterSpec } from "../element-count.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, defineNamedArgsOperator, parseParameters } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import {
+  createCompositeExpression,
+  defineNamedArgsOperator,
+  parseParameters,
+} from "../operator.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 import { compileSortPattern } from "../sort-pattern.ts";
-import type { CompareElements } from "../sort-pattern.ts";
+import type { ElementComparator } from "../sort-pattern.ts";
 import { checkElementCount } from "../expression-limits.ts";
 
-export const orderOperators: OperatorTable = {
+export const arrayOrderingOperators: OperatorTable = {
   $firstN: selectNOperator((array, count) => array.slice(0, count)),
   $lastN: selectNOperator((array, count) => array.slice(-count)),
   $minN: selectNOperator((array, count, { scope }) => {
@@ -49,8 +53,8 @@ const ROW_BYTES = 64;
 function* firstInOrder(
   array: BsonArray,
   count: number,
-  compare: CompareElements,
-): Pausable<MaybeValue> {
+  compare: ElementComparator,
+): Pausable<ValueOrMissing> {
   const present: BsonValue[] = [];
   for (const value of array) {
     if (!isNullish(value)) present.push(value);
@@ -60,9 +64,9 @@ function* firstInOrder(
 }
 
 function selectNOperator(
-  choose: (array: BsonArray, count: number, call: OperatorCall) => MaybeValue,
-): Operator {
-  return defineNamedArgsOperator(elementCountParameters, ({ n, input }, call) => {
+  choose: (array: BsonArray, count: number, call: OperatorCallContext) => ValueOrMissing,
+): OperatorCompiler {
+  return defineNamedArgsOperator(nAndInputParameterSpec, ({ n, input }, call) => {
     const count = parseElementCount(n);
     if (!isArray(input)) {
       throw mqlError(5788200, `Input must be an array, but found: ${typeNameOfValue(input)}`);
@@ -72,7 +76,7 @@ function selectNOperator(
   });
 }
 
-function compileSortArray(argument: BsonValue, call: OperatorCall): Expression {
+function compileSortArray(argument: BsonValue, call: OperatorCallContext): Expression {
   const given = parseParameters(argument, call, {
     required: ["input", "sortBy"],
     codes: { notDocument: 2942500, unknown: 2942501, missing: [2942502, 2942503] },
@@ -80,7 +84,7 @@ function compileSortArray(argument: BsonValue, call: OperatorCall): Expression {
   const { scope } = call;
   const compare = compileSortPattern(given.get("sortBy") as BsonValue, scope.query.collation);
   const input = scope.compile(given.get("input") as BsonValue);
-  return compositeExpression([input], (document, variables) => {
+  return createCompositeExpression([input], (document, variables) => {
     const array = input.evaluate(document, variables);
     if (isNullish(array)) return null;
     if (!isArray(array)) {
@@ -92,7 +96,7 @@ function compileSortArray(argument: BsonValue, call: OperatorCall): Expression {
   });
 }
 
-function compileZip(argument: BsonValue, call: OperatorCall): Expression {
+function compileZip(argument: BsonValue, call: OperatorCallContext): Expression {
   const given = parseParameters(argument, call, {
     required: ["inputs"],
     optional: ["useLongestLength", "defaults"],
@@ -114,7 +118,7 @@ function compileZip(argument: BsonValue, call: OperatorCall): Expression {
   const { scope } = call;
   const arrays = inputs.map((input) => scope.compile(input));
   const fillers = defaults.map((filler) => scope.compile(filler));
-  return compositeExpression([...arrays, ...fillers], (document, variables) => {
+  return createCompositeExpression([...arrays, ...fillers], (document, variables) => {
     const values = arrays.map((array) => array.evaluate(document, variables));
     if (values.some(isNullish)) return null;
     const wrong = values.find((value) => !isArray(value));

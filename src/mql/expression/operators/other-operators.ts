@@ -3,9 +3,9 @@ import { toBsonDouble, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Expression } from "../expression.ts";
-import type { OperatorCall, OperatorTable } from "../operator.ts";
+import type { OperatorCallContext, OperatorTable } from "../operator.ts";
 
-export const otherOperators: OperatorTable = {
+export const randMetaAndScriptOperators: OperatorTable = {
   $rand: compileRand,
   $meta: compileMeta,
   $function: withoutScripts,
@@ -18,7 +18,7 @@ export const otherOperators: OperatorTable = {
 
 const noFields: ReadonlySet<string> = new Set();
 
-function compileRand(argument: BsonValue, { scope }: OperatorCall): Expression {
+function compileRand(argument: BsonValue, { scope }: OperatorCallContext): Expression {
   const isEmpty =
     (isDocument(argument) && argument.size === 0) || (isArray(argument) && argument.length === 0);
   if (!isEmpty) throw mqlError(3040501, "$rand does not currently accept arguments");
@@ -59,7 +59,7 @@ function compileMeta(argument: BsonValue): Expression {
 }
 
 /** Refuses operators that run JavaScript. */
-function withoutScripts(_: BsonValue, { name }: OperatorCall): never {
+function withoutScripts(_: BsonValue, { name }: OperatorCallContext): never {
   const text = `${name} is not supported: the server runs no JavaScript`;
   throw mqlError("CommandNotSupported", text);
 }

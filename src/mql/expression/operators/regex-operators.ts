@@ -10,10 +10,10 @@ import { interruptibleLoop, finishInterruptibly, trackRetainedBytes } from "../.
 import { RegexSubject } from "../../regex/subject.ts";
 import type { Steps, Pausable } from "../../steps.ts";
 import { measureValueMemory } from "../../value-memory.ts";
-import { parseParameters, compositeExpression } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import { parseParameters, createCompositeExpression } from "../operator.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 import { checkElementCount } from "../expression-limits.ts";
 
 /**
@@ -47,9 +47,9 @@ export const regexOperators: OperatorTable = {
  * missing.
  */
 function regexOperator(
-  without: MaybeValue,
-  search: (text: RegexSubject, pattern: CompiledRegex) => MaybeValue,
-): Operator {
+  without: ValueOrMissing,
+  search: (text: RegexSubject, pattern: CompiledRegex) => ValueOrMissing,
+): OperatorCompiler {
   return (argument, call) => {
     const given = parseParameters(argument, call, {
       required: ["input", "regex"],
@@ -64,7 +64,7 @@ function regexOperator(
       const constantOf = (part: Part) => part.evaluate(new Map(), undefined);
       patterns.of(constantOf(regex), options.isConstant ? constantOf(options) : null, call);
     }
-    return compositeExpression([input, regex, options], (document, variables) => {
+    return createCompositeExpression([input, regex, options], (document, variables) => {
       const text = input.evaluate(document, variables);
       const own = regex.evaluate(document, variables);
       const pattern = patterns.of(own, options.evaluate(document, variables), call);
@@ -82,14 +82,18 @@ function regexOperator(
   };
 }
 
-type Part = ReturnType<OperatorCall["scope"]["compile"]>;
+type Part = ReturnType<OperatorCallContext["scope"]["compile"]>;
 
 /** Caches the last compiled pattern, because the pattern is nearly always a constant. */
 class LastPatternCache {
   #key = "";
   #pattern: CompiledRegex | undefined;
 
-  of(regex: MaybeValue, options: MaybeValue, call: OperatorCall): CompiledRegex | undefined {
+  of(
+    regex: ValueOrMissing,
+    options: ValueOrMissing,
+    call: OperatorCallContext,
+  ): CompiledRegex | undefined {
     const flags = flagsOf(regex, options, call);
     if (isNullish(regex)) return undefined;
     const text = regex instanceof BsonRegex ? regex.pattern : regex;
@@ -115,7 +119,7 @@ class LastPatternCache {
  * Compiles a pattern. An invalid pattern has a different error code in an expression than in a
  * filter.
  */
-function patternOf(text: string, flags: string, { name }: OperatorCall): CompiledRegex {
+function patternOf(text: string, flags: string, { name }: OperatorCallContext): CompiledRegex {
   try {
     return compilePattern(new BsonRegex(text, flags));
   } catch (error) {
@@ -126,7 +130,11 @@ function patternOf(text: string, flags: string, { name }: OperatorCall): Compile
 
 const INVALID_OPTION = 51108;
 
-function flagsOf(regex: MaybeValue, options: MaybeValue, { name }: OperatorCall): string {
+function flagsOf(
+  regex: ValueOrMissing,
+  options: ValueOrMissing,
+  { name }: OperatorCallContext,
+): string {
   const own = regex instanceof BsonRegex ? regex.options : "";
   if (isNullish(options)) return own;
   if (typeof options !== "string") {
@@ -146,7 +154,7 @@ function flagsOf(regex: MaybeValue, options: MaybeValue, { name }: OperatorCall)
   throw mqlError(51107, `${name}: ${text}`);
 }
 
-function* firstMatch(text: RegexSubject, pattern: CompiledRegex): Pausable<MaybeValue> {
+function* firstMatch(text: RegexSubject, pattern: CompiledRegex): Pausable<ValueOrMissing> {
   for (const match of matches(text, pattern)) {
     if (match !== undefined) return match;
     yield undefined;

@@ -14,9 +14,9 @@ import { groupKeyIfSmall, groupKeyInSteps } from "../../pipeline/group-key.ts";
 import { sortedInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
 import { defineBinaryOperator, defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 import { isTruthy } from "./condition-operators.ts";
 
 export const setOperators: OperatorTable = {
@@ -55,7 +55,10 @@ const MEMBER_WORK = 8;
 /** The estimated memory use of a set member, excluding the characters of its key. */
 const MEMBER_BYTES = 100;
 
-function counted(values: readonly MaybeValue[], call: OperatorCall): OperatorCall {
+function counted(
+  values: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): OperatorCallContext {
   for (const value of values) if (isArray(value)) call.scope.work.count(value.length);
   return call;
 }
@@ -67,7 +70,7 @@ interface Adding {
 
 function* setOf(
   array: BsonArray,
-  { scope }: OperatorCall,
+  { scope }: OperatorCallContext,
   adding: Adding = {},
 ): Pausable<ValueSet> {
   const { into = new LargeMap<Member>(), isWanted } = adding;
@@ -84,7 +87,10 @@ function* setOf(
   return into;
 }
 
-function* areEqual(values: readonly MaybeValue[], call: OperatorCall): Pausable<boolean> {
+function* areEqual(
+  values: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): Pausable<boolean> {
   if (values.length < 2) {
     throw mqlError(17045, `$setEquals needs at least two arguments had: ${values.length}`);
   }
@@ -99,7 +105,10 @@ function* areEqual(values: readonly MaybeValue[], call: OperatorCall): Pausable<
   return true;
 }
 
-function* union(values: readonly MaybeValue[], call: OperatorCall): Pausable<MaybeValue> {
+function* union(
+  values: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): Pausable<ValueOrMissing> {
   const into: ValueSet = new LargeMap();
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -108,7 +117,10 @@ function* union(values: readonly MaybeValue[], call: OperatorCall): Pausable<May
   return yield* sorted(into.values());
 }
 
-function* intersection(values: readonly MaybeValue[], call: OperatorCall): Pausable<MaybeValue> {
+function* intersection(
+  values: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): Pausable<ValueOrMissing> {
   let common: readonly Member[] | undefined;
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -130,13 +142,13 @@ function* within(members: readonly Member[], set: ValueSet): Pausable<readonly M
 
 type Pair = readonly [BsonArray, BsonArray];
 
-function* difference([from, without]: Pair, call: OperatorCall): Pausable<BsonArray> {
+function* difference([from, without]: Pair, call: OperatorCallContext): Pausable<BsonArray> {
   const removed = yield* setOf(without, call);
   const rest = yield* setOf(from, call, { isWanted: (key) => removed.get(key) === undefined });
   return rest.values().map(({ value }) => value);
 }
 
-function* isSubset(arrays: Pair, call: OperatorCall): Pausable<boolean> {
+function* isSubset(arrays: Pair, call: OperatorCallContext): Pausable<boolean> {
   return (yield* difference(arrays, call)).length === 0;
 }
 
@@ -145,14 +157,14 @@ function* sorted(members: readonly Member[]): Pausable<BsonArray> {
   return inOrder.map(({ value }) => value);
 }
 
-function operandOf(value: MaybeValue, name: string, code: number): BsonArray {
+function operandOf(value: ValueOrMissing, name: string, code: number): BsonArray {
   if (isArray(value)) return value;
   const text = `All operands of ${name} must be arrays. One argument is of type`;
   throw mqlError(code, `${text}: ${typeNameOfValue(value)}`);
 }
 
 function bothOf(
-  values: readonly [MaybeValue, MaybeValue],
+  values: readonly [ValueOrMissing, ValueOrMissing],
   name: string,
   codes: readonly [number, number],
 ): readonly [BsonArray, BsonArray] {
@@ -169,7 +181,7 @@ function bothOf(
  * Declares $allElementsTrue or $anyElementTrue. Evaluation stops at the first element whose truth
  * value is `decisive`.
  */
-function elements(code: number, decisive: boolean): Operator {
+function elements(code: number, decisive: boolean): OperatorCompiler {
   return defineUnaryOperator((value, { name }) => {
     if (!isArray(value)) {
       throw mqlError(code, `${name}'s argument must be an array, but is ${typeNameOfValue(value)}`);

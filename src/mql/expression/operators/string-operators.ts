@@ -19,11 +19,11 @@ import {
   defineUnaryOperator,
   defineVariadicOperator,
 } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 import { coerceToString } from "../text-of-value.ts";
-import { int32Of } from "../integer-argument.ts";
+import { toInt32IfExact } from "../integer-argument.ts";
 import { checkElementCount, checkStringLength } from "../expression-limits.ts";
 import { parseIndexOfBounds } from "./array-operators.ts";
 
@@ -67,12 +67,15 @@ const PIECE_LENGTH = 8_192;
 const PART_BYTES = 40;
 
 /** Counts the length of `text` as work and returns it unchanged. */
-function countedText(text: string, { scope }: OperatorCall): string {
+function countedText(text: string, { scope }: OperatorCallContext): string {
   scope.work.countCopies(text.length);
   return text;
 }
 
-function concatenated(values: readonly MaybeValue[], { name, scope }: OperatorCall): MaybeValue {
+function concatenated(
+  values: readonly ValueOrMissing[],
+  { name, scope }: OperatorCallContext,
+): ValueOrMissing {
   let text = "";
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -90,14 +93,14 @@ function pieceOf(text: string, at: number): string {
   return text.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH);
 }
 
-function inCase(text: string, change: (text: string) => string): MaybeValue {
+function inCase(text: string, change: (text: string) => string): ValueOrMissing {
   if (text.length <= PIECE_LENGTH) return change(text);
   let result = "";
   const visit = (at: number): void => void (result += change(pieceOf(text, at)));
   return interruptibleLoop(Math.ceil(text.length / PIECE_LENGTH), visit, () => result);
 }
 
-function compareWithoutCase(a: string, b: string): MaybeValue {
+function compareWithoutCase(a: string, b: string): ValueOrMissing {
   let order = 0;
   const visit = (at: number): boolean => {
     order = compareUtf8(upperCase(pieceOf(a, at)), upperCase(pieceOf(b, at)));
@@ -152,7 +155,7 @@ function isAscii(text: string): boolean {
   return Buffer.byteLength(text) === text.length;
 }
 
-function length(code: number, measure: (text: string) => number): Operator {
+function length(code: number, measure: (text: string) => number): OperatorCompiler {
   return defineUnaryOperator((value, call) => {
     if (typeof value === "string") return measure(countedText(value, call));
     throw mqlError(
@@ -162,7 +165,10 @@ function length(code: number, measure: (text: string) => number): Operator {
   });
 }
 
-function bytesWithin([value, start, count]: readonly MaybeValue[], call: OperatorCall): MaybeValue {
+function bytesWithin(
+  [value, start, count]: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): ValueOrMissing {
   const { name } = call;
   const bytes = Buffer.from(countedText(coerceToString(value), call));
   const from = positionOf(start, `${name}:  starting index`, 16034);
@@ -183,7 +189,7 @@ function bytesWithin([value, start, count]: readonly MaybeValue[], call: Operato
   return bytes.toString("utf8", from, end);
 }
 
-function positionOf(value: MaybeValue, what: string, code: number): number {
+function positionOf(value: ValueOrMissing, what: string, code: number): number {
   if (isNumeric(value)) return Math.trunc(toDouble(value)) || 0;
   throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeNameOfValue(value)})`);
 }
@@ -193,9 +199,9 @@ function isInsidePoint(bytes: Buffer, at: number): boolean {
 }
 
 function pointsWithin(
-  [value, start, count]: readonly MaybeValue[],
-  call: OperatorCall,
-): MaybeValue {
+  [value, start, count]: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): ValueOrMissing {
   const { name } = call;
   const text = countedText(coerceToString(value), call);
   const from = pointOf(start, `${name}: starting index`, 34450);
@@ -208,11 +214,11 @@ function pointsWithin(
   return rest.slice(0, offsetOfCodePoint(rest, wanted));
 }
 
-function pointOf(value: MaybeValue, what: string, code: number): number {
+function pointOf(value: ValueOrMissing, what: string, code: number): number {
   if (!isNumeric(value)) {
     throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeNameOfValue(value)})`);
   }
-  const point = int32Of(value);
+  const point = toInt32IfExact(value);
   if (point !== undefined) return point;
   const text = "cannot be represented as a 32-bit integral value";
   throw mqlError(code + 1, `${what} ${text}: ${showValue(value)}`);
@@ -223,8 +229,8 @@ function pointOf(value: MaybeValue, what: string, code: number): number {
  * null or missing.
  */
 function searched(
-  [text, wanted]: readonly MaybeValue[],
-  call: OperatorCall,
+  [text, wanted]: readonly ValueOrMissing[],
+  call: OperatorCallContext,
   code: number,
 ): readonly [string, string] | undefined {
   if (isNullish(text)) return undefined;
@@ -240,7 +246,10 @@ function searched(
   return [countedText(text, call), wanted];
 }
 
-function indexOfBytes(values: readonly MaybeValue[], call: OperatorCall): MaybeValue {
+function indexOfBytes(
+  values: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): ValueOrMissing {
   const texts = searched(values, call, 40091);
   if (texts === undefined) return null;
   const [start, end] = parseIndexOfBounds(values.slice(2), call.name);
@@ -249,7 +258,10 @@ function indexOfBytes(values: readonly MaybeValue[], call: OperatorCall): MaybeV
   return start > within.length ? -1 : within.indexOf(texts[1], start, "utf8");
 }
 
-function indexOfPoint(values: readonly MaybeValue[], call: OperatorCall): MaybeValue {
+function indexOfPoint(
+  values: readonly ValueOrMissing[],
+  call: OperatorCallContext,
+): ValueOrMissing {
   const texts = searched(values, call, 40093);
   if (texts === undefined) return null;
   const [text, wanted] = texts;
@@ -260,7 +272,11 @@ function indexOfPoint(values: readonly MaybeValue[], call: OperatorCall): MaybeV
   return point < end ? point : -1;
 }
 
-function split(text: MaybeValue, separator: MaybeValue, call: OperatorCall): MaybeValue {
+function split(
+  text: ValueOrMissing,
+  separator: ValueOrMissing,
+  call: OperatorCallContext,
+): ValueOrMissing {
   if (isNullish(text) || isNullish(separator)) return null;
   if (typeof text !== "string") {
     const message = "$split requires an expression that evaluates to a string as a first argument";
@@ -292,7 +308,7 @@ const blanks: ReadonlySet<string> = new Set(
   "\0\t\n\v\f\r \u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a",
 );
 
-function trimming(side: "start" | "end" | "both"): Operator {
+function trimming(side: "start" | "end" | "both"): OperatorCompiler {
   const codes = { notDocument: 50696, unknown: 50694, missing: 50695 };
   return defineNamedArgsOperator(
     { required: ["input"], optional: ["chars"], codes },
@@ -332,7 +348,9 @@ function trimming(side: "start" | "end" | "both"): Operator {
   );
 }
 
-function replacing(replace: (text: string, find: string, by: string) => MaybeValue): Operator {
+function replacing(
+  replace: (text: string, find: string, by: string) => ValueOrMissing,
+): OperatorCompiler {
   const parameters = {
     required: ["input", "find", "replacement"],
     codes: { notDocument: 51751, unknown: 51750, missing: [51749, 51748, 51747] },
@@ -347,7 +365,7 @@ function replacing(replace: (text: string, find: string, by: string) => MaybeVal
     if (text === undefined || wanted === undefined || by === undefined) return null;
     return replace(countedText(text, call), wanted, by);
 
-    function replaceText(value: MaybeValue, name: string, code: number): string | undefined {
+    function replaceText(value: ValueOrMissing, name: string, code: number): string | undefined {
       if (isNullish(value)) return undefined;
       if (typeof value === "string") return value;
       const message = `${call.name} requires that '${name}' be a string, found`;

@@ -20,10 +20,10 @@ import { binaryFormats } from "../convert-binary.ts";
 import { convertValue } from "../convert-value.ts";
 import type { ConversionTarget } from "../convert-value.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, parseParameters, defineUnaryOperator } from "../operator.ts";
-import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import { createCompositeExpression, parseParameters, defineUnaryOperator } from "../operator.ts";
+import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { MaybeValue } from "../scope.ts";
+import type { ValueOrMissing } from "../scope.ts";
 
 const UUID_SUBTYPE = 4;
 
@@ -56,7 +56,7 @@ export const typeOperators: OperatorTable = {
   $tsIncrement: timestampPartOperator(5687302, ({ increment }) => increment),
 };
 
-function timestampPartOperator(code: number, part: (value: Timestamp) => number): Operator {
+function timestampPartOperator(code: number, part: (value: Timestamp) => number): OperatorCompiler {
   return defineUnaryOperator((value, { name }) => {
     if (isNullish(value)) return null;
     if (value instanceof Timestamp) return BigInt(part(value));
@@ -65,7 +65,7 @@ function timestampPartOperator(code: number, part: (value: Timestamp) => number)
   });
 }
 
-function converting(target: ConversionTarget): Operator {
+function converting(target: ConversionTarget): OperatorCompiler {
   return defineUnaryOperator((value) => (isNullish(value) ? null : convertValue(value, target)));
 }
 
@@ -78,7 +78,7 @@ interface ConvertParts {
   readonly onNull: Expression | undefined;
 }
 
-function compileConvert(argument: BsonValue, call: OperatorCall): Expression {
+function compileConvert(argument: BsonValue, call: OperatorCallContext): Expression {
   const given = parseParameters(argument, call, {
     required: ["input", "to"],
     optional: ["format", "byteOrder", "onError", "onNull"],
@@ -96,8 +96,8 @@ function compileConvert(argument: BsonValue, call: OperatorCall): Expression {
     onNull: part("onNull"),
   };
   const all = Object.values(parts).filter((each) => each !== undefined) as Expression[];
-  return compositeExpression(all, (document, variables) => {
-    const valueOf = (each: Expression | undefined): MaybeValue =>
+  return createCompositeExpression(all, (document, variables) => {
+    const valueOf = (each: Expression | undefined): ValueOrMissing =>
       each?.evaluate(document, variables);
     const value = valueOf(parts.input);
     const to = valueOf(parts.to);
@@ -116,7 +116,11 @@ function compileConvert(argument: BsonValue, call: OperatorCall): Expression {
   });
 }
 
-function targetOf(to: MaybeValue, format: MaybeValue, byteOrder: MaybeValue): ConversionTarget {
+function targetOf(
+  to: ValueOrMissing,
+  format: ValueOrMissing,
+  byteOrder: ValueOrMissing,
+): ConversionTarget {
   const type = isDocument(to) ? to.get("type") : to;
   const subtype = isDocument(to) ? to.get("subtype") : undefined;
   return {
@@ -127,7 +131,7 @@ function targetOf(to: MaybeValue, format: MaybeValue, byteOrder: MaybeValue): Co
   };
 }
 
-function typeNumber(type: MaybeValue): number {
+function typeNumber(type: ValueOrMissing): number {
   if (typeof type === "string") {
     // Accept "missing" as a type name, with code 0, although nothing can be converted to it.
     const known = type === "missing" ? 0 : bsonTypeByName(type);

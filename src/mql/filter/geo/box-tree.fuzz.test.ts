@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { BoxTree, boxesOverlap, searchRegionAround } from "./box-tree.ts";
+import { BoundingBoxTree, boxesOverlap, searchRegionAround } from "./box-tree.ts";
 import type { BoundingBox } from "./box-tree.ts";
 
 const number = fc.integer({ min: -10, max: 10 }).map((tenths) => tenths / 10);
@@ -10,7 +10,7 @@ const cube = fc
   .map((at) => searchRegionAround(at, 0.3).box);
 const lists = fc.array(cube, { maxLength: 40, size: "max" });
 const treeOf = (boxes: readonly BoundingBox[]) =>
-  new BoxTree(boxes.length, (at) => boxes[at] as BoundingBox);
+  new BoundingBoxTree(boxes.length, (at) => boxes[at] as BoundingBox);
 
 test("somePair() visits each pair of overlapping boxes once", () => {
   const property = fc.property(lists, fc.option(lists), (own, others) => {

@@ -15,7 +15,7 @@ const emptyBox: BoundingBox = [9, 9, 9, -9, -9, -9];
 /**
  * The padding around boxes, which lets searches find points that differ only by rounding errors.
  */
-export const BOX_MARGIN = 1e-9;
+export const BOUNDING_BOX_PADDING = 1e-9;
 const NODE_WORK = 0.5;
 
 /**
@@ -28,15 +28,17 @@ export interface SearchRegion {
 }
 
 /**
- * Returns how far an arc can deviate from its chord, plus BOX_MARGIN. The deviation is greatest at
- * the midpoint.
+ * Returns how far an arc can deviate from its chord, plus BOUNDING_BOX_PADDING. The deviation is
+ * greatest at the midpoint.
  */
-export function arcBulge(squaredChord: number): number {
-  return BOX_MARGIN + 1 - Math.sqrt(Math.max(0, 1 - squaredChord / 4));
+export function arcDeviationFromChord(squaredChord: number): number {
+  return BOUNDING_BOX_PADDING + 1 - Math.sqrt(Math.max(0, 1 - squaredChord / 4));
 }
 
 export function boxOfArc({ from, to }: Arc): BoundingBox {
-  const bulge = arcBulge((from.x - to.x) ** 2 + (from.y - to.y) ** 2 + (from.z - to.z) ** 2);
+  const bulge = arcDeviationFromChord(
+    (from.x - to.x) ** 2 + (from.y - to.y) ** 2 + (from.z - to.z) ** 2,
+  );
   return [
     Math.min(from.x, to.x) - bulge,
     Math.min(from.y, to.y) - bulge,
@@ -62,7 +64,7 @@ export function boxesOverlap(a: BoundingBox, b: BoundingBox): boolean {
   );
 }
 
-export class BoxTree {
+export class BoundingBoxTree {
   /** The number of nodes in the last row, which is a power of two. */
   readonly #leaves: number;
   readonly #boxes: Float64Array;
@@ -121,7 +123,7 @@ export class BoxTree {
    * Returns whether `test` passes for any pair of leaves whose boxes overlap. If both trees are the
    * same, each pair is visited once, with `own` <= `others`.
    */
-  somePair(other: BoxTree, test: (own: number, others: number) => boolean): boolean {
+  somePair(other: BoundingBoxTree, test: (own: number, others: number) => boolean): boolean {
     const visit = (a: number, b: number): boolean => {
       countCpuWork(NODE_WORK);
       for (let axis = 0; axis < 3; axis++) {

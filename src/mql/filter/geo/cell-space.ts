@@ -4,7 +4,7 @@
  * a line or polygon under a few cells that cover it.
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
-import { loadS2 } from "../search-packages.ts";
+import { loadS2GeometryLibrary } from "../search-packages.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
 import type { DistanceOrigin } from "./near-distance.ts";
@@ -29,7 +29,7 @@ export interface DistanceBounds {
   readonly most: number;
 }
 
-export interface CellSpace {
+export interface GeoCellGrid {
   /** The top-level cells, which together cover the whole space. */
   readonly roots: readonly CellId[];
   /** The deepest level of the cells that cover a line or polygon. Points are stored at level 30. */
@@ -59,7 +59,7 @@ export const QUERY_CELL_COUNT_TARGET = 24;
 /** How much of a cell lies in a region. Reporting "partly" is always safe and only costs time. */
 export type CellOverlap = "none" | "partly" | "wholly";
 
-export interface CoveredRegion {
+export interface RegionToCover {
   /** Cells that together contain the region. */
   readonly bound: readonly CellId[];
   readonly overlap: (cell: CellId) => CellOverlap;
@@ -68,11 +68,11 @@ export interface CoveredRegion {
 /** The CPU cost, in `cpuWorkMeter` units, of creating one cell and its bounds in the S2 package. */
 const CELL_WORK = 200;
 
-export function coverRegion(
-  { bound, overlap }: CoveredRegion,
+export function coverRegionWithCells(
+  { bound, overlap }: RegionToCover,
   limits: { readonly maxCells: number; readonly maxLevel?: number },
 ): readonly CellId[] {
-  const { RegionCoverer } = loadS2();
+  const { RegionCoverer } = loadS2GeometryLibrary();
   return new RegionCoverer(limits).covering({
     cellUnionBound: () => [...bound],
     intersectsCell: ({ id }) => {
@@ -85,7 +85,7 @@ export function coverRegion(
 }
 
 /** Returns how a cell with the given distance bounds overlaps a disc around the origin. */
-export function overlapOfDisc({ least, most }: DistanceBounds, radius: number): CellOverlap {
+export function cellOverlapWithDisc({ least, most }: DistanceBounds, radius: number): CellOverlap {
   if (least > radius) return "none";
   return most <= radius ? "wholly" : "partly";
 }
@@ -94,6 +94,6 @@ export function overlapOfDisc({ least, most }: DistanceBounds, radius: number): 
  * Returns the distance bounds of a cell whose points all lie within `radius` of a center that is
  * `distance` from the origin.
  */
-export function distanceBoundsOf(distance: number, radius: number, unit = 1): DistanceBounds {
+export function cellDistanceBounds(distance: number, radius: number, unit = 1): DistanceBounds {
   return { least: unit * Math.max(0, distance - radius), most: unit * (distance + radius) };
 }

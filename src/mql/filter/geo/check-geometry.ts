@@ -9,14 +9,14 @@
 import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { geoFieldOf, geoChildrenOf, showGeoValue } from "./geo-value.ts";
+import { geoFieldOf, geoChildrenOf, formatGeoValuePreview } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { parseQueryGeometry, parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import { geoError } from "./coordinates.ts";
 import type { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
-import { ShapeSet } from "./shape-set.ts";
+import { ShapeSpatialIndex } from "./shape-set.ts";
 import { VertexSet } from "./vertex-set.ts";
 
 /**
@@ -35,7 +35,7 @@ const WORK_PER_RING = 400;
 const WORK_MAX = 4_000_000;
 
 /** The work that validating all polygons of one document or filter may take. */
-export class ValidationBudget {
+export class PolygonValidationBudget {
   #allowed = WORK_BASE;
   #spent = 0;
 
@@ -66,7 +66,7 @@ const validOperands = new WeakSet<BsonDocument>();
 
 /** Validates the GeoJSON in a query. Each shape is a geo operator with its argument. */
 export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
-  const budget = new ValidationBudget();
+  const budget = new PolygonValidationBudget();
   for (const shape of shapes) {
     const [argument] = shape.values();
     const value = isDocument(argument) ? argument.get("$geometry") : undefined;
@@ -77,13 +77,17 @@ export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
 }
 
 /** Throws an mqlError for GeoJSON that is not valid. */
-export function checkGeometry(value: GeoValue, budget = new ValidationBudget()): void {
+export function checkGeometry(value: GeoValue, budget = new PolygonValidationBudget()): void {
   checkParsed(value, parseGeometry(value), budget);
 }
 
-function checkParsed(value: GeoValue, { polygons }: Geometry, budget: ValidationBudget): void {
+function checkParsed(
+  value: GeoValue,
+  { polygons }: Geometry,
+  budget: PolygonValidationBudget,
+): void {
   const fault = faultOfParts(value) ?? budget.faultOf(polygons);
-  if (fault !== undefined) throw geoError(`${fault}: ${showGeoValue(value)}`);
+  if (fault !== undefined) throw geoError(`${fault}: ${formatGeoValuePreview(value)}`);
 }
 
 function firstFault<T>(
@@ -129,10 +133,12 @@ function faultOfPolygon({ shell, holes }: Polygon, check: () => void): string | 
   if (holes.somePair((a, b) => a.crosses(b, check))) {
     return "Polygon isn't valid: interior loops cross";
   }
-  const isNested = new ShapeSet(holes.all.slice(0, COMPARED_HOLES_MAX)).somePair((a, b) => {
-    check();
-    return beginsIn(a, b) || beginsIn(b, a);
-  });
+  const isNested = new ShapeSpatialIndex(holes.all.slice(0, COMPARED_HOLES_MAX)).somePair(
+    (a, b) => {
+      check();
+      return beginsIn(a, b) || beginsIn(b, a);
+    },
+  );
   return isNested ? "Polygon interior loops cannot be nested" : undefined;
 }
 

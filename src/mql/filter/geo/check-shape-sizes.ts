@@ -14,7 +14,7 @@ const RINGS_MAX = 5_000;
  * Throws if the shapes together have too many vertices or rings. Each shape is a geo operator with
  * its argument.
  */
-export function checkShapeSizes(shapes: readonly BsonDocument[]): void {
+export function checkVertexAndRingLimits(shapes: readonly BsonDocument[]): void {
   let vertices = 0;
   let rings = 0;
   /** Returns whether the value is a vertex. */

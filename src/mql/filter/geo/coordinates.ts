@@ -10,7 +10,7 @@ import {
   isGeoArray,
   isGeoDocument,
   geoChildrenOf,
-  showGeoValue,
+  formatGeoValuePreview,
 } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { pointFromLngLat } from "./sphere.ts";
@@ -27,7 +27,7 @@ export interface Coordinates {
 }
 
 /** Returns the value as a double, or undefined if it is not a number. */
-export function coordinateOf(value: GeoValue | undefined): number | undefined {
+export function readCoordinateNumber(value: GeoValue | undefined): number | undefined {
   if (typeof value === "number") return value;
   return !(value instanceof EncodedGeoValue) && isNumeric(value) ? toDouble(value) : undefined;
 }
@@ -36,7 +36,7 @@ export function coordinateOf(value: GeoValue | undefined): number | undefined {
  * Reads a legacy coordinate pair from an array or a document. Returns undefined for any other
  * value.
  */
-export function legacyCoordinates(value: GeoValue | undefined): Coordinates | undefined {
+export function readLegacyCoordinatePair(value: GeoValue | undefined): Coordinates | undefined {
   if (Array.isArray(value)) return coordinatePair(value[0], value[1]);
   const [first, second] = geoChildrenOf(value);
   return coordinatePair(first, second);
@@ -46,16 +46,16 @@ function coordinatePair(
   first: GeoValue | undefined,
   second: GeoValue | undefined,
 ): Coordinates | undefined {
-  const x = coordinateOf(first) ?? Number.NaN;
-  const y = coordinateOf(second) ?? Number.NaN;
+  const x = readCoordinateNumber(first) ?? Number.NaN;
+  const y = readCoordinateNumber(second) ?? Number.NaN;
   return Number.isFinite(x) && Number.isFinite(y) ? { x, y } : undefined;
 }
 
 /** Reads a GeoJSON point or a legacy coordinate pair. Returns undefined for any other value. */
-export function coordinatesOf(value: GeoValue | undefined): Coordinates | undefined {
+export function readPointCoordinates(value: GeoValue | undefined): Coordinates | undefined {
   const type = geoFieldOf(value, "type");
-  if (typeof type !== "string") return legacyCoordinates(value);
-  return type === "Point" ? legacyCoordinates(geoFieldOf(value, "coordinates")) : undefined;
+  if (typeof type !== "string") return readLegacyCoordinatePair(value);
+  return type === "Point" ? readLegacyCoordinatePair(geoFieldOf(value, "coordinates")) : undefined;
 }
 
 export function isValidLngLat({ x, y }: Coordinates): boolean {
@@ -66,15 +66,17 @@ export function parsePoint(value: GeoValue): Point3 {
   return pointFromCoordinates(parseCoordinates(value));
 }
 
-export function pointFromCoordinates(place: Coordinates): Point3 {
-  if (isValidLngLat(place)) return pointFromLngLat(place.x, place.y);
-  throw geoError(`Longitude/latitude is out of bounds, lng: ${place.x} lat: ${place.y}`);
+export function pointFromCoordinates(coordinates: Coordinates): Point3 {
+  if (isValidLngLat(coordinates)) return pointFromLngLat(coordinates.x, coordinates.y);
+  throw geoError(
+    `Longitude/latitude is out of bounds, lng: ${coordinates.x} lat: ${coordinates.y}`,
+  );
 }
 
 export function parseCoordinates(value: GeoValue | undefined): Coordinates {
-  const place = legacyCoordinates(value);
-  if (place !== undefined) return place;
+  const coordinates = readLegacyCoordinatePair(value);
+  if (coordinates !== undefined) return coordinates;
   if (!isGeoArray(value) && !isGeoDocument(value))
     throw geoError("Point must be an array or object");
-  throw geoError(`Point must only contain numeric elements: ${showGeoValue(value)}`);
+  throw geoError(`Point must only contain numeric elements: ${formatGeoValuePreview(value)}`);
 }

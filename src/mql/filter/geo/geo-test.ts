@@ -8,14 +8,14 @@ import { bsonTypes, isArray, isDocument, isNumeric } from "../../../bson/types.t
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { Pausable } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
-import { geoValueAt, showGeoValue } from "./geo-value.ts";
+import { geoValueAt, formatGeoValuePreview } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { runGeoSteps, countWorkAndCheckYield } from "./geo-work.ts";
+import { runGeoWorkInterruptibly, countWorkAndCheckYield } from "./geo-work.ts";
 import { parseQueryGeometry, parseStoredGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
-import { isValidLngLat, parseCoordinates, coordinatesOf, geoError } from "./coordinates.ts";
+import { isValidLngLat, parseCoordinates, readPointCoordinates, geoError } from "./coordinates.ts";
 import type { Coordinates } from "./coordinates.ts";
-import { geometriesIntersect, isWithinPolygons, isWithinAngle } from "./relations.ts";
+import { geometriesIntersect, isWithinPolygons, isWithinAngularRadius } from "./relations.ts";
 import { pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
@@ -38,26 +38,27 @@ export function compileGeoTest(shape: BsonDocument): ValueTest {
 export function parseGeoCondition(shape: BsonDocument): GeoCondition {
   const [[operator, argument] = ["", null]] = shape;
   if (!isDocument(argument))
-    throw geoError(`${operator} must be an object: ${showGeoValue(argument)}`);
+    throw geoError(`${operator} must be an object: ${formatGeoValuePreview(argument)}`);
   const [name = ""] = [...argument.keys()].filter((each) => each !== "$uniqueDocs");
   const value = argument.get(name) as BsonValue;
   if (operator === "$geoIntersects") {
     if (name !== "$geometry") {
       throw geoError(
-        `$geoIntersect not supported with provided geometry: ${showGeoValue(argument)}`,
+        `$geoIntersect not supported with provided geometry: ${formatGeoValuePreview(argument)}`,
       );
     }
     const geometry = queryGeometry(value);
     return onSphere({ kind: "geometry", geometry }, (own) => geometriesIntersect(own, geometry));
   }
   const make = shapes.get(name);
-  if (make === undefined) throw geoError(`unknown geo specifier: ${name}: ${showGeoValue(value)}`);
+  if (make === undefined)
+    throw geoError(`unknown geo specifier: ${name}: ${formatGeoValuePreview(value)}`);
   return make(value);
 }
 
 function queryGeometry(value: BsonValue): Geometry {
   if (isDocument(value)) return parseQueryGeometry(value);
-  throw geoError(`$geometry must be an object: ${showGeoValue(value)}`);
+  throw geoError(`$geometry must be an object: ${formatGeoValuePreview(value)}`);
 }
 
 /**
@@ -67,7 +68,7 @@ function queryGeometry(value: BsonValue): Geometry {
 export function createLocationTest(holds: (value: GeoValue) => Pausable<boolean>): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
-    return runGeoSteps(holdsAt(holds, () => geoValueAt(bytes, type, at)));
+    return runGeoWorkInterruptibly(holdsAt(holds, () => geoValueAt(bytes, type, at)));
   };
 }
 
@@ -91,7 +92,7 @@ function* holdsOnSphere(value: GeoValue, holds: GeometryTest): Pausable<boolean>
 
 function* holdsOnPlane(value: GeoValue, holds: (place: Coordinates) => boolean): Pausable<boolean> {
   if (countWorkAndCheckYield()) yield undefined;
-  const place = coordinatesOf(value);
+  const place = readPointCoordinates(value);
   return place !== undefined && holds(place);
 }
 
@@ -123,7 +124,7 @@ function withinGeometry(value: BsonValue): GeoCondition {
   const geometry = queryGeometry(value);
   const { points, lines, polygons } = geometry;
   if (polygons.length === 0 || points.length > 0 || lines.length > 0) {
-    throw geoError(`$within not supported with provided geometry: ${showGeoValue(value)}`);
+    throw geoError(`$within not supported with provided geometry: ${formatGeoValuePreview(value)}`);
   }
   return onSphere({ kind: "geometry", geometry }, (own) => isWithinPolygons(own, polygons));
 }
@@ -132,7 +133,7 @@ function withinGeometry(value: BsonValue): GeoCondition {
 function partsOf(value: BsonValue): BsonArray {
   if (isArray(value)) return value;
   if (isDocument(value)) return [...value.values()];
-  throw geoError(`Point must be an array or object: ${showGeoValue(value)}`);
+  throw geoError(`Point must be an array or object: ${formatGeoValuePreview(value)}`);
 }
 
 function withinBox(value: BsonValue): GeoCondition {
@@ -173,7 +174,7 @@ function isInside({ x, y }: Coordinates, corners: readonly Coordinates[]): boole
 function circleOf(value: BsonValue): { readonly center: Coordinates; readonly radius: number } {
   const [center, radius] = partsOf(value);
   if (!isNumeric(radius) || !(toDouble(radius) >= 0)) {
-    throw geoError(`radius must be a non-negative number: ${showGeoValue(value)}`);
+    throw geoError(`radius must be a non-negative number: ${formatGeoValuePreview(value)}`);
   }
   return { center: parseCoordinates(center), radius: toDouble(radius) };
 }
@@ -201,5 +202,5 @@ function withinCap(value: BsonValue): GeoCondition {
   }
   const middle = pointFromLngLat(center.x, center.y);
   const area = { kind: "cap", center: middle, radius } as const;
-  return onSphere(area, (geometry) => isWithinAngle(geometry, middle, radius));
+  return onSphere(area, (geometry) => isWithinAngularRadius(geometry, middle, radius));
 }

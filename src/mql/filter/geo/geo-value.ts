@@ -83,7 +83,7 @@ function* encodedParts(elements: ElementCursor): Iterable<GeoValue> {
 }
 
 /** Formats a value like showValue(), but decodes only its beginning. */
-export function showGeoValue(value: GeoValue | undefined): string {
+export function formatGeoValuePreview(value: GeoValue | undefined): string {
   let left = SHOWN_VALUES_MAX;
   const beginningOf = (part: GeoValue): BsonValue => {
     if (!isGeoArray(part) && !isGeoDocument(part)) return decodeGeoValue(part);

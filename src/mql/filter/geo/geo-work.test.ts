@@ -18,9 +18,9 @@ import { compileSort } from "../../compile-sort.ts";
 import { SYNC_ATTEMPT_WORK_MAX, computeYieldingIfSlow, withYieldingEnabled } from "../../pauses.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import { compileFilter } from "../compile-filter.ts";
-import { ValidationBudget, checkGeometry } from "./check-geometry.ts";
+import { PolygonValidationBudget, checkGeometry } from "./check-geometry.ts";
 import { geoValueAt } from "./geo-value.ts";
-import { SphereCells } from "./sphere-cells.ts";
+import { SphericalCellGrid } from "./sphere-cells.ts";
 
 /** This much work takes about 100 ms. */
 const UNPAUSED_WORK_MAX = 2_000_000;
@@ -82,7 +82,7 @@ test("large borders are validated and covered with little work", () => {
     const value = geoValueAt(encodeObject(shape), bsonTypes.document, 0);
     const work = workOf(() => {
       checkGeometry(value);
-      assert.notEqual(new SphereCells().cellsOf(value).length, 0);
+      assert.notEqual(new SphericalCellGrid().cellsOf(value).length, 0);
     });
     assert.ok(work > 100_000 && work < UNPAUSED_WORK_MAX, `${work} units`);
   }
@@ -100,7 +100,7 @@ test("validation finds one wrong vertex anywhere in a ring", () => {
 
 test("quadratic validation ends with an error, also when it is spread over several shapes", () => {
   for (const shapes of [[starRing(20_000)], Array.from({ length: 8 }, () => starRing(4_000))]) {
-    const budget = new ValidationBudget();
+    const budget = new PolygonValidationBudget();
     const check = () => shapes.forEach((ring) => checkGeometry(bson(polygon(ring)), budget));
     const work = workOf(() => assert.throws(check, /more than \d+ steps to validate/));
     assert.ok(work < UNPAUSED_WORK_MAX, `${work} units`);

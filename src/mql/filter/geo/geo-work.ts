@@ -72,7 +72,9 @@ export function runWithoutYielding<T>(steps: Pausable<T>): T {
  * Runs a geo test or distance computation inside a filter. It can be interrupted like an operator;
  * see pauses.ts.
  */
-export function runGeoSteps<T extends boolean | number | undefined>(steps: Pausable<T>): T {
+export function runGeoWorkInterruptibly<T extends boolean | number | undefined>(
+  steps: Pausable<T>,
+): T {
   if (isInResumableCall()) return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
   if (isInterruptible()) return runWithinWorkBudget(steps);
   for (const end = cpuWorkMeter.done + UNPAUSED_WORK_MAX; cpuWorkMeter.done <= end;) {

@@ -4,21 +4,21 @@ import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { runWithoutYielding } from "./geo-work.ts";
 import { parseGeometry, parseStoredGeometry } from "./geometry.ts";
-import { legacyCoordinates, coordinatesOf } from "./coordinates.ts";
+import { readLegacyCoordinatePair, readPointCoordinates } from "./coordinates.ts";
 
 function valueOf(text: string): BsonValue | undefined {
   return parseExtendedDocument(`{"v": ${text}}`).get("v");
 }
 
 test("locations are coordinate pairs or GeoJSON points", () => {
-  assert.deepEqual(legacyCoordinates(valueOf("[1, 2.5]")), { x: 1, y: 2.5 });
-  assert.deepEqual(legacyCoordinates(valueOf('{"lng": 1, "lat": 2}')), { x: 1, y: 2 });
-  assert.deepEqual(coordinatesOf(valueOf('{"type": "Point", "coordinates": [1, 2]}')), {
+  assert.deepEqual(readLegacyCoordinatePair(valueOf("[1, 2.5]")), { x: 1, y: 2.5 });
+  assert.deepEqual(readLegacyCoordinatePair(valueOf('{"lng": 1, "lat": 2}')), { x: 1, y: 2 });
+  assert.deepEqual(readPointCoordinates(valueOf('{"type": "Point", "coordinates": [1, 2]}')), {
     x: 1,
     y: 2,
   });
   for (const text of ["[1]", '"x"', '["a", 1]', '{"type": "LineString", "coordinates": [1, 2]}']) {
-    assert.equal(coordinatesOf(valueOf(text)), undefined, text);
+    assert.equal(readPointCoordinates(valueOf(text)), undefined, text);
   }
 });
 

@@ -4,12 +4,18 @@ import { getOrCreate } from "../../../base/maps.ts";
 import { countCpuWork } from "../../../base/work-meter.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { Pausable } from "../../steps.ts";
-import { geoFieldOf, isGeoArray, isGeoDocument, geoChildrenOf, showGeoValue } from "./geo-value.ts";
+import {
+  geoFieldOf,
+  isGeoArray,
+  isGeoDocument,
+  geoChildrenOf,
+  formatGeoValuePreview,
+} from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { countWorkAndCheckYield, runWithoutYielding } from "./geo-work.ts";
 import { parseLineString, parseRing } from "./parse-path.ts";
 import type { Polyline } from "./path.ts";
-import { isValidLngLat, legacyCoordinates, parsePoint, geoError } from "./coordinates.ts";
+import { isValidLngLat, readLegacyCoordinatePair, parsePoint, geoError } from "./coordinates.ts";
 import { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
 import { pointFromLngLat } from "./sphere.ts";
@@ -40,9 +46,9 @@ export function* parseStoredGeometry(value: GeoValue): Pausable<Geometry | undef
     const { points, lines, polygons } = geometry;
     return points.length + lines.length + polygons.length > 0 ? geometry : undefined;
   }
-  const place = legacyCoordinates(value);
-  if (place === undefined || !isValidLngLat(place)) return undefined;
-  return { points: [pointFromLngLat(place.x, place.y)], lines: [], polygons: [] };
+  const legacyPair = readLegacyCoordinatePair(value);
+  if (legacyPair === undefined || !isValidLngLat(legacyPair)) return undefined;
+  return { points: [pointFromLngLat(legacyPair.x, legacyPair.y)], lines: [], polygons: [] };
 }
 
 /** Parses GeoJSON of any type. Throws an mqlError if it is malformed. See also checkGeometry(). */
@@ -71,7 +77,7 @@ export function hasStrictWinding(value: GeoValue): boolean {
   if (crs === undefined) return false;
   const name = geoFieldOf(geoFieldOf(crs, "properties"), "name");
   if (typeof name === "string" && knownCrs.has(name)) return name === strictCrs;
-  throw geoError(`Unknown CRS name: ${showGeoValue(name)}`);
+  throw geoError(`Unknown CRS name: ${formatGeoValuePreview(name)}`);
 }
 
 function* addGeometry(geometry: Geometry, value: GeoValue): Pausable<void> {
@@ -80,7 +86,7 @@ function* addGeometry(geometry: Geometry, value: GeoValue): Pausable<void> {
   const { points, lines, polygons } = geometry;
   if (parts === undefined || !isGeoArray(parts)) {
     const name = type === "GeometryCollection" ? "geometries" : "coordinates";
-    throw geoError(`GeoJSON ${name} must be an array: ${showGeoValue(value)}`);
+    throw geoError(`GeoJSON ${name} must be an array: ${formatGeoValuePreview(value)}`);
   }
   const isOutside = hasStrictWinding(value);
   switch (type) {
@@ -107,20 +113,24 @@ function* addGeometry(geometry: Geometry, value: GeoValue): Pausable<void> {
       return;
     case "GeometryCollection":
       for (const each of geoChildrenOf(parts)) {
-        if (!isGeoDocument(each)) throw geoError(`Element is not an object: ${showGeoValue(each)}`);
+        if (!isGeoDocument(each))
+          throw geoError(`Element is not an object: ${formatGeoValuePreview(each)}`);
         yield* addGeometry(geometry, each);
         if (countWorkAndCheckYield(POINT_WORK)) yield undefined;
       }
       return;
     default:
-      throw geoError(`Unknown GeoJSON type: ${showGeoValue(value)}`);
+      throw geoError(`Unknown GeoJSON type: ${formatGeoValuePreview(value)}`);
   }
 }
 
 function* listsOf(value: GeoValue, all: GeoValue): Iterable<GeoValue> {
   for (const each of geoChildrenOf(value)) {
     if (isGeoArray(each)) yield each;
-    else throw geoError(`GeoJSON coordinates must be an array of arrays: ${showGeoValue(all)}`);
+    else
+      throw geoError(
+        `GeoJSON coordinates must be an array of arrays: ${formatGeoValuePreview(all)}`,
+      );
   }
 }
 

@@ -12,9 +12,9 @@ import type { ValueTest } from "../value-test.ts";
 import { createLocationTest } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { parseStoredGeometry } from "./geometry.ts";
-import { parseCoordinates, parsePoint, coordinatesOf, geoError } from "./coordinates.ts";
+import { parseCoordinates, parsePoint, readPointCoordinates, geoError } from "./coordinates.ts";
 import type { Coordinates } from "./coordinates.ts";
-import { angleToGeometry } from "./relations.ts";
+import { angularDistanceToGeometry } from "./relations.ts";
 import { EARTH_RADIUS_METERS } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
@@ -26,7 +26,7 @@ export function isNearCondition(shape: BsonDocument): boolean {
 }
 
 /** Returns the kinds of indexes that MongoDB accepts for this $near condition. */
-export function indexKindsFor(conditions: BsonDocument): readonly string[] {
+export function geoIndexKindsForNear(conditions: BsonDocument): readonly string[] {
   const [[operator, argument] = ["", null]] = conditions;
   if (geometryOf(argument) !== undefined) return ["2dsphere"];
   return operator === "$nearSphere" ? ["2d", "2dsphere"] : ["2d"];
@@ -44,7 +44,7 @@ export interface NearCondition {
 }
 
 /** Parses $near or $nearSphere. `conditions` holds all of the filter's operators for the field. */
-export function parseNear(conditions: BsonDocument): NearCondition {
+export function parseNearCondition(conditions: BsonDocument): NearCondition {
   const [[operator, argument] = ["", null]] = conditions;
   const limits = limitsOf(conditions, argument);
   const least = limitOf(limits, "$minDistance") ?? 0;
@@ -54,7 +54,7 @@ export function parseNear(conditions: BsonDocument): NearCondition {
 
 /** Returns a test that matches locations within the distance limits. */
 export function compileNearTest(conditions: BsonDocument): ValueTest {
-  const near = parseNear(conditions);
+  const near = parseNearCondition(conditions);
   return createLocationTest((value) => isWithinLimits(value, near));
 }
 
@@ -62,18 +62,23 @@ function* isWithinLimits(
   value: GeoValue,
   { origin, least, most }: NearCondition,
 ): Pausable<boolean> {
-  const found = yield* distanceTo(value, origin);
+  const found = yield* distanceFromOrigin(value, origin);
   return found !== undefined && found >= least && found <= most;
 }
 
 /** Returns undefined if the value is not a location. */
-export function* distanceTo(value: GeoValue, origin: DistanceOrigin): Pausable<number | undefined> {
+export function* distanceFromOrigin(
+  value: GeoValue,
+  origin: DistanceOrigin,
+): Pausable<number | undefined> {
   if (origin.kind === "plane") {
-    const place = coordinatesOf(value);
-    return place && Math.hypot(place.x - origin.center.x, place.y - origin.center.y);
+    const coordinates = readPointCoordinates(value);
+    return (
+      coordinates && Math.hypot(coordinates.x - origin.center.x, coordinates.y - origin.center.y)
+    );
   }
   const geometry = yield* parseStoredGeometry(value);
-  return geometry && origin.unit * (yield* angleToGeometry(geometry, origin.center));
+  return geometry && origin.unit * (yield* angularDistanceToGeometry(geometry, origin.center));
 }
 
 /**

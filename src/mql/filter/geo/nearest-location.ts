@@ -7,8 +7,8 @@ import { compilePathTest } from "../path-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { geoValueAt } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { runGeoSteps } from "./geo-work.ts";
-import { distanceTo } from "./near-distance.ts";
+import { runGeoWorkInterruptibly } from "./geo-work.ts";
+import { distanceFromOrigin } from "./near-distance.ts";
 import type { NearCondition } from "./near-distance.ts";
 
 export interface NearestLocation {
@@ -20,7 +20,7 @@ export interface NearestLocation {
  * Returns a function that collects the documents and arrays at a path, using the path rules of
  * filters. Any of these values may be a location.
  */
-export function createLocationFinder(path: string): (document: Buffer) => readonly GeoValue[] {
+export function createGeoValueExtractor(path: string): (document: Buffer) => readonly GeoValue[] {
   let found: GeoValue[] = [];
   // The test always returns false, so that all values are visited.
   const collect: ValueTest = (bytes, type, at) => {
@@ -43,22 +43,23 @@ export function createNearestLocationFinder(
   path: string,
   near: NearCondition,
 ): (document: Buffer) => NearestLocation | undefined {
-  const placesOf = createLocationFinder(path);
-  return (document) => findNearestLocation(placesOf(document), near);
+  const extractLocations = createGeoValueExtractor(path);
+  return (document) => findNearestLocation(extractLocations(document), near);
 }
 
 /**
  * Returns the nearest location, or undefined if there is none or it is outside the distance limits.
  */
 export function findNearestLocation(
-  places: readonly GeoValue[],
+  locations: readonly GeoValue[],
   { origin, least, most }: NearCondition,
 ): NearestLocation | undefined {
   let nearest: NearestLocation | undefined;
-  for (const place of places) {
-    const distance = runGeoSteps(distanceTo(place, origin));
+  for (const location of locations) {
+    const distance = runGeoWorkInterruptibly(distanceFromOrigin(location, origin));
     if (distance === undefined || distance > most) continue;
-    if (nearest === undefined || distance < nearest.distance) nearest = { distance, place };
+    if (nearest === undefined || distance < nearest.distance)
+      nearest = { distance, place: location };
   }
   return nearest !== undefined && nearest.distance >= least ? nearest : undefined;
 }

@@ -4,7 +4,7 @@ import type { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import type { Pausable } from "../../steps.ts";
-import { EncodedGeoValue, geoValueOf, isGeoArray, showGeoValue } from "./geo-value.ts";
+import { EncodedGeoValue, geoValueOf, isGeoArray, formatGeoValuePreview } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { countWorkAndCheckYield } from "./geo-work.ts";
 import { Polyline } from "./path.ts";
@@ -24,17 +24,19 @@ export function* parseLineString(value: GeoValue): Pausable<Polyline> {
   const numbers = yield* readCoordinates(value);
   yield* toVectors(numbers);
   if (numbers.length / 3 >= 2) return new Polyline(numbers);
-  throw geoError(`GeoJSON LineString must have at least 2 vertices: ${showGeoValue(value)}`);
+  throw geoError(
+    `GeoJSON LineString must have at least 2 vertices: ${formatGeoValuePreview(value)}`,
+  );
 }
 
 export function* parseRing(value: GeoValue): Pausable<Ring> {
   if (!isGeoArray(value)) throw geoError("Polygon coordinates must be an array of arrays");
   const numbers = yield* readCoordinates(value);
   if (numbers.length === 0 || !areEqual(numbers, 0, numbers.length - 3)) {
-    throw geoError(`Loop is not closed: ${showGeoValue(value)}`);
+    throw geoError(`Loop is not closed: ${formatGeoValuePreview(value)}`);
   }
   if (countDifferent(numbers) < 3) {
-    throw geoError(`Loop must have at least 3 different vertices: ${showGeoValue(value)}`);
+    throw geoError(`Loop must have at least 3 different vertices: ${formatGeoValuePreview(value)}`);
   }
   yield* toVectors(numbers);
   return new Ring(numbers);

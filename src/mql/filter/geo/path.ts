@@ -5,15 +5,15 @@
 import { countCpuWork } from "../../../base/work-meter.ts";
 import {
   boxOfArc,
-  BoxTree,
-  arcBulge,
+  BoundingBoxTree,
+  arcDeviationFromChord,
   boxesOverlap,
-  BOX_MARGIN,
+  BOUNDING_BOX_PADDING,
   searchRegionAround,
   widenBox,
 } from "./box-tree.ts";
 import type { BoundingBox, SearchRegion } from "./box-tree.ts";
-import { arcsCrossStrictly, isOnArc, vectorLength, normalOf } from "./sphere.ts";
+import { arcsCrossStrictly, isOnArc, vectorLength, arcNormalVector } from "./sphere.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
 const LEAF_ARCS = 8;
@@ -24,21 +24,21 @@ const LEAF_ARCS = 8;
 const SIDES_WORK = 1;
 const TEST_WORK = 4;
 
-export function searchRegionAlong(arc: Arc): SearchRegion {
-  return { box: boxOfArc(arc), normal: normalOf(arc) };
+export function searchRegionAlongArc(arc: Arc): SearchRegion {
+  return { box: boxOfArc(arc), normal: arcNormalVector(arc) };
 }
 
 export class Polyline {
   readonly coordinates: Float64Array;
   /** The number of vertices. */
   readonly size: number;
-  readonly tree: BoxTree;
+  readonly tree: BoundingBoxTree;
 
   constructor(coordinates: Float64Array) {
     this.coordinates = coordinates;
     this.size = coordinates.length / 3;
     const leaves = Math.ceil((this.size - 1) / LEAF_ARCS);
-    this.tree = new BoxTree(leaves, (leaf) => this.#boxOf(leaf));
+    this.tree = new BoundingBoxTree(leaves, (leaf) => this.#boxOf(leaf));
   }
 
   get box(): BoundingBox {
@@ -89,13 +89,13 @@ export class Polyline {
       squaredChord += (high - low) ** 2;
     }
     countCpuWork(2);
-    return widenBox(box, arcBulge(squaredChord));
+    return widenBox(box, arcDeviationFromChord(squaredChord));
   }
 
   /** Returns whether `test` passes for any arc that may intersect the region `probe`. */
   some(probe: SearchRegion, test: (arc: Arc) => boolean): boolean {
     const { box, normal } = probe;
-    const margin = normal === undefined ? 0 : BOX_MARGIN * vectorLength(normal);
+    const margin = normal === undefined ? 0 : BOUNDING_BOX_PADDING * vectorLength(normal);
     return this.tree.some(probe, (leaf) => {
       countCpuWork(2 * SIDES_WORK);
       for (let at = leaf * LEAF_ARCS, end = this.#lastVertexOf(leaf); at < end; at++) {
@@ -149,7 +149,7 @@ export class Polyline {
   }
 
   #normalOf(at: number): Point3 {
-    return normalOf(this.arc(at));
+    return arcNormalVector(this.arc(at));
   }
 
   #passes(own: number, other: Polyline, others: number): boolean {

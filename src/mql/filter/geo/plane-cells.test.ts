@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PlaneCells } from "./plane-cells.ts";
+import { PlanarCellGrid } from "./plane-cells.ts";
 
-test("PlaneCells lists points outside its square under the root", () => {
-  const space = new PlaneCells({ min: 0, max: 1024 });
+test("PlanarCellGrid lists points outside its square under the root", () => {
+  const space = new PlanarCellGrid({ min: 0, max: 1024 });
   assert.deepEqual(space.cellsOf([-1, 5]), space.roots);
   assert.notDeepEqual(space.cellsOf([1024, 0]), space.roots);
   assert.deepEqual(space.cellsOf([1]), []);
@@ -16,7 +16,7 @@ test("the distance bounds of a point's cell contain its distance, for any coordi
     { min: 4, max: 4 },
   ];
   for (const interval of intervals) {
-    const space = new PlaneCells(interval);
+    const space = new PlanarCellGrid(interval);
     const [cell = 0n] = space.cellsOf([3, 4]);
     const { least, most } = space.distanceBoundsFrom({ kind: "plane", center: { x: 0, y: 0 } })(
       cell,

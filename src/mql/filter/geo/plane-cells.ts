@@ -3,20 +3,20 @@
  * Any location that is not a point within the square is indexed under the root cell, which every
  * search reads.
  */
-import { loadS2 } from "../search-packages.ts";
+import { loadS2GeometryLibrary } from "../search-packages.ts";
 import {
-  coverRegion,
-  overlapOfDisc,
+  coverRegionWithCells,
+  cellOverlapWithDisc,
   QUERY_CELL_COUNT_TARGET,
-  distanceBoundsOf,
+  cellDistanceBounds,
 } from "./cell-space.ts";
-import type { CellId, CellSpace, CellOverlap, DistanceBounds } from "./cell-space.ts";
+import type { CellId, GeoCellGrid, CellOverlap, DistanceBounds } from "./cell-space.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { runWithoutYielding } from "./geo-work.ts";
 import { parseStoredGeometry } from "./geometry.ts";
 import type { DistanceOrigin } from "./near-distance.ts";
-import { coordinatesOf } from "./coordinates.ts";
+import { readPointCoordinates } from "./coordinates.ts";
 import type { Coordinates } from "./coordinates.ts";
 import { angleBetween, RADIANS_PER_DEGREE, pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
@@ -38,7 +38,7 @@ const STEPS = 2 ** 30;
 /** A generous bound for the relative error of a few operations on doubles. */
 const ROUNDING = 1e-13;
 
-export class PlaneCells implements CellSpace {
+export class PlanarCellGrid implements GeoCellGrid {
   readonly shapeLevelMax = 0;
   readonly #min: number;
   readonly #step: number;
@@ -54,17 +54,19 @@ export class PlaneCells implements CellSpace {
   }
 
   get roots(): readonly CellId[] {
-    return [loadS2().cellid.fromFace(0)];
+    return [loadS2GeometryLibrary().cellid.fromFace(0)];
   }
 
   cellsOf(value: GeoValue): readonly CellId[] {
-    const place = coordinatesOf(value);
-    if (place === undefined)
+    const coordinates = readPointCoordinates(value);
+    if (coordinates === undefined)
       return runWithoutYielding(parseStoredGeometry(value)) ? this.roots : [];
-    const i = Math.floor((place.x - this.#min) / this.#step);
-    const j = Math.floor((place.y - this.#min) / this.#step);
+    const i = Math.floor((coordinates.x - this.#min) / this.#step);
+    const j = Math.floor((coordinates.y - this.#min) / this.#step);
     if (Math.min(i, j) < 0 || Math.max(i, j) > STEPS) return this.roots;
-    return [loadS2().cellid.fromFaceIJ(0, Math.min(i, STEPS - 1), Math.min(j, STEPS - 1))];
+    return [
+      loadS2GeometryLibrary().cellid.fromFaceIJ(0, Math.min(i, STEPS - 1), Math.min(j, STEPS - 1)),
+    ];
   }
 
   covering(area: QueryArea): readonly CellId[] | undefined {
@@ -72,9 +74,12 @@ export class PlaneCells implements CellSpace {
     const overlap = (id: CellId): CellOverlap => {
       const square = this.#squareOf(id);
       if (area.kind === "box") return overlapOfBox(square, area);
-      return overlapOfDisc(sphericalDistanceBounds(square, area.center, 1), area.radius);
+      return cellOverlapWithDisc(sphericalDistanceBounds(square, area.center, 1), area.radius);
     };
-    return coverRegion({ bound: this.roots, overlap }, { maxCells: QUERY_CELL_COUNT_TARGET });
+    return coverRegionWithCells(
+      { bound: this.roots, overlap },
+      { maxCells: QUERY_CELL_COUNT_TARGET },
+    );
   }
 
   distanceBoundsFrom(origin: DistanceOrigin): (cell: CellId) => DistanceBounds {
@@ -86,12 +91,12 @@ export class PlaneCells implements CellSpace {
         return sphericalDistanceBounds(square, origin.center, origin.unit);
       const { x, y } = square.center;
       const distance = Math.hypot(x - origin.center.x, y - origin.center.y);
-      return distanceBoundsOf(distance, square.half * Math.SQRT2 + distance * ROUNDING);
+      return cellDistanceBounds(distance, square.half * Math.SQRT2 + distance * ROUNDING);
     };
   }
 
   #squareOf(id: CellId): Square {
-    const { cellid } = loadS2();
+    const { cellid } = loadS2GeometryLibrary();
     const { i, j } = cellid.faceIJOrientation(id);
     const size = cellid.sizeIJ(cellid.level(id));
     const middle = (at: number): number => this.#min + (at - (at % size) + size / 2) * this.#step;
@@ -118,5 +123,5 @@ function sphericalDistanceBounds(
   unit: number,
 ): DistanceBounds {
   const distance = angleBetween(pointFromLngLat(center.x, center.y), from);
-  return distanceBoundsOf(distance, half * Math.SQRT2 * RADIANS_PER_DEGREE + ROUNDING, unit);
+  return cellDistanceBounds(distance, half * Math.SQRT2 * RADIANS_PER_DEGREE + ROUNDING, unit);
 }

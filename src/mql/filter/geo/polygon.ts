@@ -1,28 +1,28 @@
 /** A polygon on the sphere: the area within an outer ring (the shell), minus its holes. */
 import { searchRegionAround } from "./box-tree.ts";
 import type { BoundingBox } from "./box-tree.ts";
-import { searchRegionAlong } from "./path.ts";
-import { sphereBox } from "./ring.ts";
+import { searchRegionAlongArc } from "./path.ts";
+import { wholeSphereBoundingBox } from "./ring.ts";
 import type { Ring } from "./ring.ts";
-import { ShapeSet } from "./shape-set.ts";
+import { ShapeSpatialIndex } from "./shape-set.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
-const noHoles = new ShapeSet<Ring>([]);
+const noHoles = new ShapeSpatialIndex<Ring>([]);
 
 export class Polygon {
   readonly shell: Ring;
-  readonly holes: ShapeSet<Ring>;
+  readonly holes: ShapeSpatialIndex<Ring>;
   /** Whether the polygon is the area outside its shell; see `strictCrs` in geometry.ts. */
   readonly isOutside: boolean;
 
   constructor(shell: Ring, holes: readonly Ring[], isOutside: boolean) {
     this.shell = shell;
-    this.holes = holes.length === 0 ? noHoles : new ShapeSet(holes);
+    this.holes = holes.length === 0 ? noHoles : new ShapeSpatialIndex(holes);
     this.isOutside = isOutside;
   }
 
   get box(): BoundingBox {
-    return this.isOutside ? sphereBox : this.shell.box;
+    return this.isOutside ? wholeSphereBoundingBox : this.shell.box;
   }
 
   hasOnEdge(point: Point3): boolean {
@@ -40,7 +40,7 @@ export class Polygon {
 
   /** Returns whether `test` passes for any edge that may touch the arc. */
   someEdge(arc: Arc, test: (arc: Arc, edge: Arc) => boolean): boolean {
-    const probe = searchRegionAlong(arc);
+    const probe = searchRegionAlongArc(arc);
     const holdsIn = (ring: Ring) => ring.some(probe, (edge) => test(arc, edge));
     return holdsIn(this.shell) || this.holes.some(probe, holdsIn);
   }

@@ -5,10 +5,10 @@ import { runWithoutYielding } from "./geo-work.ts";
 import { parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import {
-  angleToGeometry,
+  angularDistanceToGeometry,
   geometriesIntersect,
   isWithinPolygons,
-  isWithinAngle,
+  isWithinAngularRadius,
 } from "./relations.ts";
 import { pointFromLngLat } from "./sphere.ts";
 
@@ -46,12 +46,18 @@ test("geometriesIntersect() finds polygons that have a point in common", () => {
   assert.ok(!runWithoutYielding(geometriesIntersect(small, ring)));
 });
 
-test("angles are to the nearest point, and to the farthest one for isWithinAngle()", () => {
+test("angles are to the nearest point, and to the farthest one for isWithinAngularRadius()", () => {
   const degree = Math.PI / 180;
-  assert.equal(runWithoutYielding(angleToGeometry(small, pointFromLngLat(7, 7))), 0);
+  assert.equal(runWithoutYielding(angularDistanceToGeometry(small, pointFromLngLat(7, 7))), 0);
   assert.ok(
-    Math.abs(runWithoutYielding(angleToGeometry(small, pointFromLngLat(5, 3))) - 2 * degree) < 1e-3,
+    Math.abs(
+      runWithoutYielding(angularDistanceToGeometry(small, pointFromLngLat(5, 3))) - 2 * degree,
+    ) < 1e-3,
   );
-  assert.ok(runWithoutYielding(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 4 * degree)));
-  assert.ok(!runWithoutYielding(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 3 * degree)));
+  assert.ok(
+    runWithoutYielding(isWithinAngularRadius(small, pointFromLngLat(7.5, 7.5), 4 * degree)),
+  );
+  assert.ok(
+    !runWithoutYielding(isWithinAngularRadius(small, pointFromLngLat(7.5, 7.5), 3 * degree)),
+  );
 });

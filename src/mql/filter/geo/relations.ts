@@ -5,13 +5,13 @@ import type { Pausable } from "../../steps.ts";
 import { searchRegionAround } from "./box-tree.ts";
 import { everyInSteps, countWorkAndCheckYield, someInSteps } from "./geo-work.ts";
 import type { Geometry } from "./geometry.ts";
-import { searchRegionAlong } from "./path.ts";
+import { searchRegionAlongArc } from "./path.ts";
 import type { Polyline } from "./path.ts";
 import type { Polygon } from "./polygon.ts";
-import { ShapeSet } from "./shape-set.ts";
+import { ShapeSpatialIndex } from "./shape-set.ts";
 import {
   angleBetween,
-  angleToArc,
+  angularDistanceToArc,
   areSamePoint,
   arcsCrossStrictly,
   arcsTouch,
@@ -23,12 +23,12 @@ import type { Point3 } from "./sphere.ts";
  * Cached spatial indexes over the parts of a geometry, because a query's geometry is compared with
  * many documents.
  */
-const polygonSets = new WeakMap<readonly Polygon[], ShapeSet<Polygon>>();
-const pathSets = new WeakMap<Geometry, ShapeSet<Polyline>>();
+const polygonSets = new WeakMap<readonly Polygon[], ShapeSpatialIndex<Polygon>>();
+const pathSets = new WeakMap<Geometry, ShapeSpatialIndex<Polyline>>();
 
 function polygonsAt(point: Point3, polygons: readonly Polygon[]): readonly Polygon[] {
   if (polygons.length <= 1) return polygons;
-  return getOrCreate(polygonSets, polygons, () => new ShapeSet(polygons)).near(
+  return getOrCreate(polygonSets, polygons, () => new ShapeSpatialIndex(polygons)).near(
     searchRegionAround(point),
   );
 }
@@ -80,7 +80,7 @@ export function* isWithinPolygons(
 }
 
 /** Returns whether the whole geometry lies within `radius` radians of `center`. */
-export function* isWithinAngle(
+export function* isWithinAngularRadius(
   { points, lines, polygons }: Geometry,
   center: Point3,
   radius: number,
@@ -104,7 +104,7 @@ export function* geometriesIntersect(geometry: Geometry, query: Geometry): Pausa
     const others = pathSetOf(query);
     if (!others.some({ box: path.box, normal: undefined }, () => true)) continue;
     const isTouched = yield* someInSteps(path.arcs(), (arc) => {
-      const probe = searchRegionAlong(arc);
+      const probe = searchRegionAlongArc(arc);
       return others.some(probe, (other) => other.some(probe, (edge) => arcsTouch(arc, edge)));
     });
     if (isTouched) return true;
@@ -122,8 +122,8 @@ export function polylinesOf({ lines, polygons }: Geometry): readonly Polyline[] 
   return paths;
 }
 
-function pathSetOf(geometry: Geometry): ShapeSet<Polyline> {
-  return getOrCreate(pathSets, geometry, () => new ShapeSet(polylinesOf(geometry)));
+function pathSetOf(geometry: Geometry): ShapeSpatialIndex<Polyline> {
+  return getOrCreate(pathSets, geometry, () => new ShapeSpatialIndex(polylinesOf(geometry)));
 }
 
 /**
@@ -152,7 +152,7 @@ function isOnPointOrLine(point: Point3, geometry: Geometry): boolean {
 }
 
 /** Returns the angle, in radians, from `center` to the nearest point of a geometry. */
-export function* angleToGeometry(geometry: Geometry, center: Point3): Pausable<number> {
+export function* angularDistanceToGeometry(geometry: Geometry, center: Point3): Pausable<number> {
   for (const polygon of geometry.polygons) {
     if (polygon.contains(center)) return 0;
     if (countWorkAndCheckYield()) yield undefined;
@@ -164,7 +164,7 @@ export function* angleToGeometry(geometry: Geometry, center: Point3): Pausable<n
   }
   for (const path of polylinesOf(geometry)) {
     for (let at = 0; at < path.size - 1; at++) {
-      nearest = Math.min(nearest, angleToArc(center, path.arc(at)));
+      nearest = Math.min(nearest, angularDistanceToArc(center, path.arc(at)));
       if (countWorkAndCheckYield(3)) yield undefined;
     }
   }

@@ -4,9 +4,9 @@
 import { countCpuWork } from "../../../base/work-meter.ts";
 import { boxesOverlap, searchRegionAround, widenBox } from "./box-tree.ts";
 import type { BoundingBox } from "./box-tree.ts";
-import { Polyline, searchRegionAlong } from "./path.ts";
+import { Polyline, searchRegionAlongArc } from "./path.ts";
 import {
-  arcsOf,
+  arcsBetweenPoints,
   cross,
   arcsCross,
   dot,
@@ -16,7 +16,7 @@ import {
 } from "./sphere.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
-export const sphereBox: BoundingBox = [-1.5, -1.5, -1.5, 1.5, 1.5, 1.5];
+export const wholeSphereBoundingBox: BoundingBox = [-1.5, -1.5, -1.5, 1.5, 1.5, 1.5];
 
 /**
  * A path whose last vertex equals its first. Its interior is the smaller of the two parts of the
@@ -51,7 +51,7 @@ export class Ring extends Polyline {
     let crossings = 0;
     for (const step of wayTo(this.#outside, point)) {
       countCpuWork(4);
-      this.some(searchRegionAlong(step), (edge) => {
+      this.some(searchRegionAlongArc(step), (edge) => {
         if (arcsCross(step, edge)) crossings++;
         return false;
       });
@@ -66,7 +66,7 @@ export class Ring extends Polyline {
  */
 function withInside(box: BoundingBox): BoundingBox {
   const squared = (box[3] - box[0]) ** 2 + (box[4] - box[1]) ** 2 + (box[5] - box[2]) ** 2;
-  return squared < 1 ? widenBox(box, squared) : sphereBox;
+  return squared < 1 ? widenBox(box, squared) : wholeSphereBoundingBox;
 }
 
 /**
@@ -94,7 +94,7 @@ function wayTo(outside: Point3, point: Point3): readonly Arc[] {
   const corners = isOpposite
     ? [point, unitVector(cross(outside, sideways(outside))), outside]
     : [point, outside];
-  return arcsOf(corners);
+  return arcsBetweenPoints(corners);
 }
 
 /** Returns a vector that is not parallel to the given vector. */

@@ -3,7 +3,7 @@
  * polygon.
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
-import { BoxTree } from "./box-tree.ts";
+import { BoundingBoxTree } from "./box-tree.ts";
 import type { BoundingBox, SearchRegion } from "./box-tree.ts";
 
 /**
@@ -15,14 +15,15 @@ const INDEXES = 2 ** 23;
 const SORT_WORK = 6;
 const UNSORTED_MAX = 8;
 
-export class ShapeSet<T extends { readonly box: BoundingBox }> {
+export class ShapeSpatialIndex<T extends { readonly box: BoundingBox }> {
   /** The shapes in their original order. */
   readonly all: readonly T[];
   readonly #sorted: readonly T[];
-  readonly #tree: BoxTree;
+  readonly #tree: BoundingBoxTree;
 
   constructor(all: readonly T[]) {
-    const treeOf = (list: readonly T[]) => new BoxTree(list.length, (at) => (list[at] as T).box);
+    const treeOf = (list: readonly T[]) =>
+      new BoundingBoxTree(list.length, (at) => (list[at] as T).box);
     this.all = this.#sorted = all;
     this.#tree = treeOf(all);
     if (all.length <= UNSORTED_MAX) return;

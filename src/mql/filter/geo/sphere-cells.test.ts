@@ -1,22 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, documentOf } from "../../../../test/support/documents-fixture.ts";
-import { loadS2 } from "../search-packages.ts";
+import { loadS2GeometryLibrary } from "../search-packages.ts";
 import { parseGeoCondition } from "./geo-test.ts";
-import { SphereCells } from "./sphere-cells.ts";
+import { SphericalCellGrid } from "./sphere-cells.ts";
 
-const space = new SphereCells();
+const space = new SphericalCellGrid();
 
 function areCovered(geometry: object, pairs: readonly (readonly number[])[]): readonly boolean[] {
   const { area } = parseGeoCondition(documentOf({ $geoIntersects: { $geometry: geometry } }));
   const cells = space.covering(area) ?? [];
   return pairs.map((pair) => {
     const [leaf = 0n] = space.cellsOf(bson(pair));
-    return cells.some((cell) => loadS2().cellid.contains(cell, leaf));
+    return cells.some((cell) => loadS2GeometryLibrary().cellid.contains(cell, leaf));
   });
 }
 
-test("SphereCells covers a line across the antimeridian, and little beside it", () => {
+test("SphericalCellGrid covers a line across the antimeridian, and little beside it", () => {
   const line = {
     type: "LineString",
     coordinates: [
@@ -34,7 +34,7 @@ test("SphereCells covers a line across the antimeridian, and little beside it", 
   );
 });
 
-test("SphereCells covers a polygon with many corners, and one that is most of the earth", () => {
+test("SphericalCellGrid covers a polygon with many corners, and one that is most of the earth", () => {
   const ring = Array.from({ length: 301 }, (_, at) => {
     const angle = (2 * Math.PI * (at % 300)) / 300;
     return [Math.cos(angle), Math.sin(angle)];

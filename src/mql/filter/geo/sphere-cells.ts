@@ -1,18 +1,18 @@
 /** Defines the cells of 2dsphere indexes, which are the S2 cells of the earth. */
 import type { s2 } from "s2js";
 import { countCpuWork } from "../../../base/work-meter.ts";
-import { loadS2 } from "../search-packages.ts";
+import { loadS2GeometryLibrary } from "../search-packages.ts";
 import {
   CELLS_PER_DOCUMENT_MAX,
-  coverRegion,
-  overlapOfDisc,
+  coverRegionWithCells,
+  cellOverlapWithDisc,
   QUERY_CELL_COUNT_TARGET,
-  distanceBoundsOf,
+  cellDistanceBounds,
 } from "./cell-space.ts";
 import type {
   CellId,
-  CellSpace,
-  CoveredRegion,
+  GeoCellGrid,
+  RegionToCover,
   CellOverlap,
   DistanceBounds,
 } from "./cell-space.ts";
@@ -26,7 +26,7 @@ import type { Polyline } from "./path.ts";
 import { polylinesOf } from "./relations.ts";
 import {
   angleBetween,
-  angleToArc,
+  angularDistanceToArc,
   dot,
   vectorLength,
   ANGLE_EPSILON,
@@ -61,12 +61,12 @@ interface Cap {
   readonly radius: number;
 }
 
-export class SphereCells implements CellSpace {
+export class SphericalCellGrid implements GeoCellGrid {
   /** Cells of level 20 are about 10 m wide. */
   readonly shapeLevelMax = 20;
 
   get roots(): readonly CellId[] {
-    return [0, 1, 2, 3, 4, 5].map((face) => loadS2().cellid.fromFace(face));
+    return [0, 1, 2, 3, 4, 5].map((face) => loadS2GeometryLibrary().cellid.fromFace(face));
   }
 
   cellsOf(value: GeoValue): readonly CellId[] {
@@ -74,7 +74,7 @@ export class SphereCells implements CellSpace {
     if (geometry === undefined) return [];
     const { points, lines, polygons } = geometry;
     if (points.length > CELLS_PER_DOCUMENT_MAX) return this.roots;
-    const leaves = points.map((point) => loadS2().cellid.fromPoint(s2Point(point)));
+    const leaves = points.map((point) => loadS2GeometryLibrary().cellid.fromPoint(s2Point(point)));
     if (lines.length + polygons.length === 0) return leaves;
     const shapes: readonly Geometry[] =
       lines.length + polygons.length > SHAPES_MAX
@@ -87,7 +87,7 @@ export class SphereCells implements CellSpace {
     return leaves.concat(
       shapes.flatMap((shape) => {
         const region = regionOf(shape);
-        return region === undefined ? this.roots : [...coverRegion(region, limits)];
+        return region === undefined ? this.roots : [...coverRegionWithCells(region, limits)];
       }),
     );
   }
@@ -97,36 +97,42 @@ export class SphereCells implements CellSpace {
     const region = area.kind === "cap" ? capRegion(area) : regionOf(area.geometry);
     return region === undefined
       ? this.roots
-      : coverRegion(region, { maxCells: QUERY_CELL_COUNT_TARGET });
+      : coverRegionWithCells(region, { maxCells: QUERY_CELL_COUNT_TARGET });
   }
 
   distanceBoundsFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined {
     if (origin.kind === "plane") return undefined;
     return (id) => {
       const { center, radius } = capOf(id);
-      return distanceBoundsOf(angleBetween(center, origin.center), radius, origin.unit);
+      return cellDistanceBounds(angleBetween(center, origin.center), radius, origin.unit);
     };
   }
 }
 
 function s2Point({ x, y, z }: Point3): s2.Point {
-  const { Point } = loadS2();
+  const { Point } = loadS2GeometryLibrary();
   const round = (value: number): number => Math.round(value * ROUNDING) / ROUNDING;
   return new Point(round(x), round(y), round(z));
 }
 
 function capOf(cell: CellId): Cap {
-  const cap = loadS2().Cell.fromCellID(cell).capBound();
+  const cap = loadS2GeometryLibrary().Cell.fromCellID(cell).capBound();
   return { center: cap.center.vector, radius: cap.radius() + MARGIN };
 }
 
-function capRegion({ center, radius }: Cap): CoveredRegion {
-  const cap = loadS2().Cap.fromCenterAngle(s2Point(center), Math.min(radius + MARGIN, Math.PI));
+function capRegion({ center, radius }: Cap): RegionToCover {
+  const cap = loadS2GeometryLibrary().Cap.fromCenterAngle(
+    s2Point(center),
+    Math.min(radius + MARGIN, Math.PI),
+  );
   return {
     bound: cap.cellUnionBound(),
     overlap: (cell) => {
       const own = capOf(cell);
-      return overlapOfDisc(distanceBoundsOf(angleBetween(own.center, center), own.radius), radius);
+      return cellOverlapWithDisc(
+        cellDistanceBounds(angleBetween(own.center, center), own.radius),
+        radius,
+      );
     },
   };
 }
@@ -135,7 +141,7 @@ function capRegion({ center, radius }: Cap): CoveredRegion {
  * Returns the region to cover for a geometry, or undefined if the geometry is too large for a
  * bounding cap.
  */
-function regionOf(geometry: Geometry): CoveredRegion | undefined {
+function regionOf(geometry: Geometry): RegionToCover | undefined {
   const { points, polygons } = geometry;
   if (polygons.some(({ isOutside }) => isOutside)) return undefined;
   const paths = polylinesOf(geometry);
@@ -147,7 +153,7 @@ function regionOf(geometry: Geometry): CoveredRegion | undefined {
   const overlap = (cell: CellId): CellOverlap => {
     const { center, radius } = capOf(cell);
     countCpuWork(arcs.length + points.length);
-    if (arcs.some((arc) => angleToArc(center, arc) <= radius)) return "partly";
+    if (arcs.some((arc) => angularDistanceToArc(center, arc) <= radius)) return "partly";
     if (points.some((point) => angleBetween(center, point) <= radius)) return "partly";
     return polygons.some((polygon) => polygon.contains(center)) ? "wholly" : "none";
   };

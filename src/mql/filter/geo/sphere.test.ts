@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { angleBetween, angleToArc, arcsCross, arcsTouch, pointFromLngLat } from "./sphere.ts";
+import {
+  angleBetween,
+  angularDistanceToArc,
+  arcsCross,
+  arcsTouch,
+  pointFromLngLat,
+} from "./sphere.ts";
 import type { Arc } from "./sphere.ts";
 
 const DEGREE = Math.PI / 180;
@@ -13,9 +19,9 @@ test("angles between two points, and between a point and an arc", () => {
   const isNear = (angle: number, degrees: number) => Math.abs(angle - degrees * DEGREE) < 1e-12;
   assert.ok(isNear(angleBetween(pointFromLngLat(0, 0), pointFromLngLat(0, 90)), 90));
   assert.ok(isNear(angleBetween(pointFromLngLat(-179, 0), pointFromLngLat(179, 0)), 2));
-  assert.ok(isNear(angleToArc(pointFromLngLat(5, 3), arc(0, 0, 10, 0)), 3));
-  assert.ok(isNear(angleToArc(pointFromLngLat(12, 0), arc(0, 0, 10, 0)), 2));
-  assert.ok(isNear(angleToArc(pointFromLngLat(0, 1), arc(0, 0, 0, 0)), 1));
+  assert.ok(isNear(angularDistanceToArc(pointFromLngLat(5, 3), arc(0, 0, 10, 0)), 3));
+  assert.ok(isNear(angularDistanceToArc(pointFromLngLat(12, 0), arc(0, 0, 10, 0)), 2));
+  assert.ok(isNear(angularDistanceToArc(pointFromLngLat(0, 1), arc(0, 0, 0, 0)), 1));
 });
 
 test("arcs cross only at a shared point, not at its antipode", () => {

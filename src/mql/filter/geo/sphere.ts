@@ -62,14 +62,14 @@ export interface Arc {
  * Returns the cross product of an arc's endpoints, computed in a way that stays precise for short
  * arcs.
  */
-export function normalOf({ from, to }: Arc): Point3 {
+export function arcNormalVector({ from, to }: Arc): Point3 {
   return cross(from, { x: to.x - from.x, y: to.y - from.y, z: to.z - from.z });
 }
 
 /** Returns the angle, in radians, from a point to the nearest point of an arc. */
-export function angleToArc(point: Point3, arc: Arc): number {
+export function angularDistanceToArc(point: Point3, arc: Arc): number {
   const { from, to } = arc;
-  const normal = normalOf(arc);
+  const normal = arcNormalVector(arc);
   const size = vectorLength(normal);
   if (size > 0) {
     // The point is alongside the arc if it lies between the perpendicular planes through the two
@@ -81,7 +81,7 @@ export function angleToArc(point: Point3, arc: Arc): number {
 }
 
 export function isOnArc(point: Point3, arc: Arc): boolean {
-  return angleToArc(point, arc) < ANGLE_EPSILON;
+  return angularDistanceToArc(point, arc) < ANGLE_EPSILON;
 }
 
 /**
@@ -89,8 +89,8 @@ export function isOnArc(point: Point3, arc: Arc): boolean {
  * side to which that arc's normal points.
  */
 export function arcsCross(a: Arc, b: Arc): boolean {
-  const planeOfA = normalOf(a);
-  const planeOfB = normalOf(b);
+  const planeOfA = arcNormalVector(a);
+  const planeOfB = arcNormalVector(b);
   const fromSide = dot(planeOfA, b.from) >= 0;
   const toSide = dot(planeOfA, b.to) >= 0;
   if (fromSide === toSide) return false;
@@ -114,6 +114,6 @@ export function arcsTouch(a: Arc, b: Arc): boolean {
   return isOnArc(a.from, b) || isOnArc(a.to, b) || isOnArc(b.from, a) || isOnArc(b.to, a);
 }
 
-export function arcsOf(points: readonly Point3[]): readonly Arc[] {
+export function arcsBetweenPoints(points: readonly Point3[]): readonly Arc[] {
   return points.slice(1).map((to, at) => ({ from: points[at] as Point3, to }));
 }

@@ -9,7 +9,7 @@ import { showValue } from "../../show-value.ts";
 import { compileExplainableClause } from "./clause-reasons.ts";
 import type { ExplainableClause } from "./clause-reasons.ts";
 
-export interface Mismatch {
+export interface MismatchExplanation {
   /** The structured explanation, in the format of MongoDB's `errInfo.details`. */
   readonly details: BsonDocument;
   /** A short message, such as "age is 5: comparison failed for { minimum: 18 }". */
@@ -22,7 +22,7 @@ const REASON_BYTES_MAX = 1024 * 1024;
 const clauses = new WeakMap<BsonDocument, ExplainableClause>();
 
 /** The caller must already know that the document does not match. */
-export function explainMismatch(filter: BsonDocument, document: Buffer): Mismatch {
+export function explainMismatch(filter: BsonDocument, document: Buffer): MismatchExplanation {
   let clause = clauses.get(filter);
   if (clause === undefined) clauses.set(filter, (clause = compileExplainableClause(filter)));
   const details = clause.reason(document, false);
@@ -65,9 +65,9 @@ const innerFields = [
 ];
 
 /** Formats the first reason that has no nested reasons. */
-function textOf(details: BsonDocument, place: string): string {
+function textOf(details: BsonDocument, parentPath: string): string {
   const name = details.get("propertyName") ?? details.get("failingProperty");
-  const path = joined(place, name ?? details.get("itemIndex"));
+  const path = joined(parentPath, name ?? details.get("itemIndex"));
   for (const field of innerFields) {
     const inner = details.get(field);
     const first = isArray(inner) ? inner[0] : inner;
@@ -76,22 +76,22 @@ function textOf(details: BsonDocument, place: string): string {
   return reasonText(details, path);
 }
 
-function joined(place: string, name: BsonValue | undefined): string {
-  if (typeof name !== "string" && typeof name !== "number") return place;
-  return place === "" ? String(name) : `${place}.${name}`;
+function joined(parentPath: string, name: BsonValue | undefined): string {
+  if (typeof name !== "string" && typeof name !== "number") return parentPath;
+  return parentPath === "" ? String(name) : `${parentPath}.${name}`;
 }
 
-function reasonText(details: BsonDocument, place: string): string {
+function reasonText(details: BsonDocument, parentPath: string): string {
   const missing = details.get("missingProperties");
-  if (isArray(missing)) return `${joined(place, missing[0])} is missing`;
+  if (isArray(missing)) return `${joined(parentPath, missing[0])} is missing`;
   const additional = details.get("additionalProperties");
-  if (isArray(additional)) return `${joined(place, additional[0])} is not allowed`;
+  if (isArray(additional)) return `${joined(parentPath, additional[0])} is not allowed`;
   const reason = String(details.get("reason") ?? details.get("operatorName"));
   const specified = details.get("specifiedAs");
-  if (!isDocument(specified)) return place === "" ? reason : `${place}: ${reason}`;
+  if (!isDocument(specified)) return parentPath === "" ? reason : `${parentPath}: ${reason}`;
   const value = details.get("consideredValue") ?? details.get("consideredValues");
   const [path = ""] = specified.keys();
-  const own = place === "" && !path.startsWith("$") && !isKeyword(details) ? path : place;
+  const own = parentPath === "" && !path.startsWith("$") && !isKeyword(details) ? path : parentPath;
   const subject = own === "" || value === undefined ? own : `${own} is ${showValue(value)}`;
   return `${subject === "" ? "" : `${subject}: `}${reason} for ${showValue(specified)}`;
 }

@@ -13,7 +13,7 @@ import {
   typeNameOfCode,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue, BsonFieldValues } from "../../../bson/types.ts";
-import { canonicalKey } from "../schema/canonical.ts";
+import { canonicalEqualityKey } from "../schema/canonical.ts";
 import { documentOrEmpty, propertyNameMatcher } from "../schema/nested-keywords.ts";
 import { compileKeywordTest, compileSchemaTest } from "../schema/schema-test.ts";
 import type { ValueTest } from "../value-test.ts";
@@ -245,7 +245,7 @@ function duplicatedValue(value: RawValue): BsonValue | undefined {
   const seen = new Set<string>();
   for (const part of partsOf(value)) {
     const item = readValue(part);
-    const key = canonicalKey(item);
+    const key = canonicalEqualityKey(item);
     if (seen.has(key)) return item;
     seen.add(key);
   }

@@ -4,7 +4,7 @@ import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 
 /** Returns a string that is the same for all equal values. */
-export function canonicalKey(value: BsonValue): string {
+export function canonicalEqualityKey(value: BsonValue): string {
   return encodeOrderedKey(withSortedFields(value));
 }
 

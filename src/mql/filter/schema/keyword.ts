@@ -45,7 +45,7 @@ export function parseKeywordDocument(keyword: SchemaKeyword): BsonDocument {
 }
 
 /** Parses a keyword's value as a non-empty array of distinct strings. */
-export function parseKeywordNames(keyword: SchemaKeyword): readonly string[] {
+export function parseKeywordStringArray(keyword: SchemaKeyword): readonly string[] {
   const names = parseKeywordArray(keyword).map((each) => {
     if (typeof each === "string") return each;
     const found = `but found an element of type: ${typeNameOfValue(each)}`;
@@ -57,7 +57,7 @@ export function parseKeywordNames(keyword: SchemaKeyword): readonly string[] {
 }
 
 /** Parses a keyword's value as a non-negative integer. */
-export function parseKeywordCount({ name, value }: SchemaKeyword): number {
+export function parseKeywordNonNegativeInt({ name, value }: SchemaKeyword): number {
   const shown = showField(name, value);
   if (!isNumeric(value)) throw schemaError(`Expected a number in: ${shown}`);
   const whole = truncateToInt64(value);

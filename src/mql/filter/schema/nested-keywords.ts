@@ -5,24 +5,24 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compilePattern } from "../../pattern.ts";
 import { matchAlways, matchNever } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
-import { canonicalKey } from "./canonical.ts";
+import { canonicalEqualityKey } from "./canonical.ts";
 import {
-  parseKeywordCount,
+  parseKeywordNonNegativeInt,
   parseKeywordDocument,
-  parseKeywordNames,
+  parseKeywordStringArray,
   restrictToTypes,
   schemaError,
   keywordError,
 } from "./keyword.ts";
 import type { SchemaKeyword, KeywordCompiler } from "./keyword.ts";
 
-/** A test for one field or element. `place` is its index. */
-type ElementTest = (element: ElementCursor, place: number) => boolean;
+/** A test for one field or element. `index` is its index. */
+type ElementTest = (element: ElementCursor, index: number) => boolean;
 
 function forEach(type: number, test: ElementTest): ValueTest {
   return restrictToTypes([type], (bytes, _type, at) => {
     const elements = new ElementCursor(bytes, at);
-    for (let place = 0; elements.next(); place++) if (!test(elements, place)) return false;
+    for (let index = 0; elements.next(); index++) if (!test(elements, index)) return false;
     return true;
   });
 }
@@ -33,7 +33,7 @@ function countLimit(
   holds: (count: number, limit: number) => boolean,
 ): KeywordCompiler {
   return (keyword) => {
-    const wanted = parseKeywordCount(keyword);
+    const wanted = parseKeywordNonNegativeInt(keyword);
     return restrictToTypes([type], (bytes, _type, at) => {
       const elements = new ElementCursor(bytes, at);
       let count = 0;
@@ -55,7 +55,7 @@ function hasAll(names: readonly string[]): ValueTest {
 }
 
 function required(keyword: SchemaKeyword): ValueTest {
-  return restrictToTypes([bsonTypes.document], hasAll(parseKeywordNames(keyword)));
+  return restrictToTypes([bsonTypes.document], hasAll(parseKeywordStringArray(keyword)));
 }
 
 function schemasOf(
@@ -166,7 +166,7 @@ function uniqueItems(keyword: SchemaKeyword): ValueTest | undefined {
     const seen = new Set<string>();
     const elements = new ElementCursor(bytes, at);
     while (elements.next()) {
-      const key = canonicalKey(elements.value);
+      const key = canonicalEqualityKey(elements.value);
       if (seen.has(key)) return false;
       seen.add(key);
     }
@@ -190,8 +190,8 @@ function items(keyword: SchemaKeyword): ValueTest {
     const text = "requires that each element of the array is an object, but found a";
     throw keywordError(keyword, `${text} ${typeNameOfValue(each)}`, "TypeMismatch");
   });
-  return forEach(bsonTypes.array, ({ bytes, type, at }, place) => {
-    return tests[place]?.(bytes, type, at) ?? true;
+  return forEach(bsonTypes.array, ({ bytes, type, at }, index) => {
+    return tests[index]?.(bytes, type, at) ?? true;
   });
 }
 
@@ -202,12 +202,12 @@ function additionalItems(keyword: SchemaKeyword): ValueTest | undefined {
   const test = booleanOrSchema(keyword, text);
   const known = keyword.schema.get("items");
   if (!isArray(known)) return undefined;
-  return forEach(bsonTypes.array, ({ bytes, type, at }, place) => {
-    return place < known.length || test(bytes, type, at);
+  return forEach(bsonTypes.array, ({ bytes, type, at }, index) => {
+    return index < known.length || test(bytes, type, at);
   });
 }
 
-export const nestedKeywords: readonly (readonly [string, KeywordCompiler])[] = [
+export const containerKeywordCompilers: readonly (readonly [string, KeywordCompiler])[] = [
   ["required", required],
   ["properties", properties],
   ["patternProperties", patternProperties],

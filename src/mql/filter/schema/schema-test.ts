@@ -7,12 +7,12 @@ import { allOf } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { schemaError } from "./keyword.ts";
 import type { KeywordCompiler } from "./keyword.ts";
-import { nestedKeywords } from "./nested-keywords.ts";
-import { valueKeywords } from "./value-keywords.ts";
+import { containerKeywordCompilers } from "./nested-keywords.ts";
+import { valueKeywordCompilers } from "./value-keywords.ts";
 
 const keywords: ReadonlyMap<string, KeywordCompiler> = new Map([
-  ...valueKeywords,
-  ...nestedKeywords,
+  ...valueKeywordCompilers,
+  ...containerKeywordCompilers,
 ]);
 
 /**

@@ -17,10 +17,10 @@ import { compileTypeTest } from "../property-tests.ts";
 import { compileRegexTest } from "../regex-test.ts";
 import { allOf, anyOf, textAt, valueAt } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
-import { canonicalKey } from "./canonical.ts";
+import { canonicalEqualityKey } from "./canonical.ts";
 import {
   parseKeywordArray,
-  parseKeywordCount,
+  parseKeywordNonNegativeInt,
   restrictToTypes,
   schemaError,
   keywordError,
@@ -106,7 +106,7 @@ function multipleOf(keyword: SchemaKeyword): ValueTest {
 /** Lengths are in characters, not in bytes. */
 function lengthLimit(holds: (length: number, limit: number) => boolean): KeywordCompiler {
   return (keyword) => {
-    const wanted = parseKeywordCount(keyword);
+    const wanted = parseKeywordNonNegativeInt(keyword);
     return restrictToTypes([bsonTypes.string], (bytes, _type, at) => {
       let length = 0;
       for (const _ of textAt(bytes, at)) length++;
@@ -124,11 +124,11 @@ function pattern(keyword: SchemaKeyword): ValueTest {
 function enumeration(keyword: SchemaKeyword): ValueTest {
   const values = parseKeywordArray(keyword);
   if (values.length === 0) throw keywordError(keyword, "cannot be an empty array");
-  const keys = new Set(values.map(canonicalKey));
+  const keys = new Set(values.map(canonicalEqualityKey));
   if (keys.size < values.length) {
     throw keywordError(keyword, "array cannot contain duplicate values.");
   }
-  return (bytes, type, at) => keys.has(canonicalKey(valueAt(bytes, type, at) as BsonValue));
+  return (bytes, type, at) => keys.has(canonicalEqualityKey(valueAt(bytes, type, at) as BsonValue));
 }
 
 function combined(join: (tests: readonly ValueTest[]) => ValueTest): KeywordCompiler {
@@ -164,7 +164,7 @@ function comment(keyword: SchemaKeyword): undefined {
   throw keywordError(keyword, "must be of type string", "TypeMismatch");
 }
 
-export const valueKeywords: readonly (readonly [string, KeywordCompiler])[] = [
+export const valueKeywordCompilers: readonly (readonly [string, KeywordCompiler])[] = [
   ["type", types((name) => jsonTypes.get(name))],
   ["bsonType", types(bsonTypesNamed)],
   ["maximum", limit("lt", "exclusiveMaximum")],

@@ -87,9 +87,9 @@ export class TextIndex {
     this.#visit(document, 0, { field: this.#root, language, isArray: false, texts: undefined });
   }
 
-  #visit(bytes: Buffer, at: number, place: VisitState): void {
-    const { field, isArray, texts } = place;
-    const language = isArray ? place.language : this.#languageAt(bytes, at, place);
+  #visit(bytes: Buffer, at: number, state: VisitState): void {
+    const { field, isArray, texts } = state;
+    const language = isArray ? state.language : this.#languageAt(bytes, at, state);
     const elements = new ElementCursor(bytes, at);
     while (elements.next()) {
       // Array elements have the same path as their array, so their names are ignored.

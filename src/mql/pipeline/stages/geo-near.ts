@@ -17,13 +17,13 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import { EncodedGeoValue } from "../../filter/geo/geo-value.ts";
-import { parseNear } from "../../filter/geo/near-distance.ts";
+import { parseNearCondition } from "../../filter/geo/near-distance.ts";
 import {
   findNearestLocation,
   createNearestLocationFinder,
 } from "../../filter/geo/nearest-location.ts";
 import type { NearestLocation } from "../../filter/geo/nearest-location.ts";
-import type { SearchIndexes } from "../../filter/search-indexes.ts";
+import type { TextAndGeoIndexes } from "../../filter/search-indexes.ts";
 import {
   decodeInterruptibly,
   isLargeValue,
@@ -191,7 +191,7 @@ function conditionsOf(
 /**
  * Returns the field of the collection's only geo index, or undefined if the indexes are not known.
  */
-function onlyGeoField(indexes: SearchIndexes | undefined): string | undefined {
+function onlyGeoField(indexes: TextAndGeoIndexes | undefined): string | undefined {
   const geo = indexes?.geo;
   if (geo === undefined) return undefined;
   for (const kind of ["2d", "2dsphere"]) {
@@ -206,7 +206,7 @@ function onlyGeoField(indexes: SearchIndexes | undefined): string | undefined {
 }
 
 function nearestFinder(key: string | undefined, conditions: BsonDocument): Near["nearest"] {
-  const near = parseNear(conditions);
+  const near = parseNearCondition(conditions);
   if (key === undefined) {
     return (document) => findNearestLocation(firstLocations(decodeInterruptibly(document)), near);
   }

@@ -1,6 +1,6 @@
 /** POST /api/v3/write_lp: line protocol with the parameters and errors of InfluxDB 3. */
 import { isCronosError } from "../../../base/errors.ts";
-import { normalizeLines } from "../../../models/series/lines/normalize-lines.ts";
+import { normalizeEncodingAndNewlines } from "../../../models/series/lines/normalize-lines.ts";
 import type { RefusedLine, WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import { forEachTimeSliced } from "./convert-lines.ts";
 import type { InfluxResponse, InfluxRoute } from "./influx-route.ts";
@@ -43,7 +43,7 @@ export const writeV3Route: InfluxRoute = {
     }
     const body = await decompressBody(request);
     if (!Buffer.isBuffer(body)) return body;
-    const lines = normalizeLines(body);
+    const lines = normalizeEncodingAndNewlines(body);
     const isAllOrNothing = query.get("accept_partial") === "false";
     const wanted = { database, policy: policy.join("/"), precision, lines, isAllOrNothing };
     try {

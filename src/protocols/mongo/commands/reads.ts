@@ -5,7 +5,7 @@ import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { forEachInTimeSlices } from "../../../engine/common/time-slices.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { compareNowOrInSteps } from "../../../mql/compare-large.ts";
+import { comparePausablyIfLarge } from "../../../mql/compare-large.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { encodeInSteps, isLargeValue } from "../../../mql/large-values.ts";
@@ -128,7 +128,7 @@ const distinct: CommandDefinition = {
  * run.
  */
 function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
-  const sorted = yield* sortedInSteps(values, compareNowOrInSteps);
+  const sorted = yield* sortedInSteps(values, comparePausablyIfLarge);
   const writer = new BsonWriter();
   for (const [at, value] of sorted.entries()) {
     if (isLargeValue(value)) {

@@ -7,7 +7,7 @@ import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
-import { DATABASE_COUNT } from "../../../models/namespaces/databases.ts";
+import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts";
 import { initialClientCounters } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient, RespServer } from "../command.ts";
@@ -71,7 +71,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "busy-reply-threshold": slowScriptTime,
   "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
-  databases: fixed(String(DATABASE_COUNT)),
+  databases: fixed(String(DATABASES_PER_NAMESPACE)),
   "set-max-intset-entries": ignoredSetting("set-max-intset-entries", "512"),
   "zset-max-listpack-entries": sortedEntries,
   "zset-max-listpack-value": sortedValue,

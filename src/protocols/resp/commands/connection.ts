@@ -2,7 +2,7 @@
 import { keyFromBytes } from "../../../base/key.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { defaultUserName } from "../../../engine/auth/users.ts";
-import { databasePath } from "../../../models/namespaces/databases.ts";
+import { numberedDatabasePath } from "../../../models/namespaces/databases.ts";
 import { admitLogin } from "../admit-command.ts";
 import { formatClientInfo } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
@@ -89,7 +89,7 @@ function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
 }
 
 function select({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const name = databasePath(session.namespaceName, databaseAt(args, 0));
+  const name = numberedDatabasePath(session.namespaceName, databaseAt(args, 0));
   if (name !== session.namespaceName) session.enterNamespace(name);
   reply.ok();
 }

@@ -1,7 +1,7 @@
 /** Implements MOVE, COPY and SWAPDB, which can use two numbered databases. */
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
-import { copyKey, moveKey } from "../../../models/keys/generic.ts";
-import { swapKeys } from "../../../models/keys/swap-keys.ts";
+import { copyKey, moveKeyToNamespace } from "../../../models/keys/generic.ts";
+import { swapNamespaceKeys } from "../../../models/keys/swap-keys.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient } from "../command.ts";
 import { databaseAt } from "../database-arguments.ts";
@@ -60,7 +60,7 @@ function move({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   const keys = session.keys();
   const target = { keys: keys.inDatabase(database), key: keyAt(args, 0) };
   if (target.keys === keys) throw new ReplyError(sameObjects);
-  reply.integer(session.write((tx) => moveKey(tx, keys, target)) ? 1 : 0);
+  reply.integer(session.write((tx) => moveKeyToNamespace(tx, keys, target)) ? 1 : 0);
 }
 
 function copyOptions(args: readonly Buffer[]) {
@@ -103,7 +103,7 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
     );
   }
   session.write((tx) => {
-    swapKeys(tx, first, second);
+    swapNamespaceKeys(tx, first, second);
     tx.onDurable(() => server.engine.keyspaceEvents.tracking.allChanged());
   });
   reply.ok();

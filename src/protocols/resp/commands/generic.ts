@@ -4,10 +4,10 @@
  */
 import {
   deleteKey,
-  encodingOfKey,
-  expireKey,
+  redisObjectEncodingOf,
+  setKeyExpiry,
   expiryOfKey,
-  persistKey,
+  removeKeyExpiry,
   renameKey,
   typeOfKey,
 } from "../../../models/keys/generic.ts";
@@ -205,7 +205,7 @@ function expireAs(form: ExpiryFormat, command: string) {
     const at = session.keys();
     const expiresAt = expiryTime(int64At(args, 1), { form, now: at.now, command });
     const change = { key: keyAt(args, 0), expiresAt, condition };
-    reply.integer(session.write((tx) => expireKey(tx, at, change)) ? 1 : 0);
+    reply.integer(session.write((tx) => setKeyExpiry(tx, at, change)) ? 1 : 0);
   };
 }
 
@@ -225,7 +225,7 @@ function expiryReader({ unitMs, absolute }: ExpiryFormat) {
 
 function persist({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  reply.integer(session.write((tx) => persistKey(tx, at, keyAt(args, 0))) ? 1 : 0);
+  reply.integer(session.write((tx) => removeKeyExpiry(tx, at, keyAt(args, 0))) ? 1 : 0);
 }
 
 function rename({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -247,7 +247,7 @@ function object({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
     objectHelp(reply);
     return;
   }
-  const encoding = encodingOfKey(session.view(), session.keys(), keyAt(args, 1));
+  const encoding = redisObjectEncodingOf(session.view(), session.keys(), keyAt(args, 1));
   if (encoding === undefined) reply.null();
   else if (word === "encoding") reply.text(encoding);
   else if (word === "refcount") reply.integer(1);

@@ -1,14 +1,14 @@
 /** Implements the hash commands of Redis 7. HSCAN is in scan.ts. */
 import {
-  countFields,
-  deleteFields,
-  getField,
-  getFields,
-  incrementField,
-  incrementFieldFloat,
-  listFields,
-  setFieldIfAbsent,
-  setFields,
+  countHashFields,
+  deleteHashFields,
+  getHashField,
+  getHashFields,
+  incrementHashField,
+  incrementHashFieldFloat,
+  listHashFields,
+  setHashFieldIfAbsent,
+  setHashFields,
 } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
 import { nonFiniteValueMessage } from "../../../models/keys/key-error.ts";
@@ -102,7 +102,7 @@ export const hashCommands = defineCommands(
       since: "2.0.0",
       summary: "Returns the number of fields",
       run: ({ session }, args, reply) => {
-        reply.integer(countFields(session.view(), session.keys(), keyAt(args, 0)));
+        reply.integer(countHashFields(session.view(), session.keys(), keyAt(args, 0)));
       },
     },
     hstrlen: {
@@ -169,17 +169,20 @@ function setAll({ session }: RespClient, args: readonly Buffer[], name: string):
   }
   const at = session.keys();
   const key = keyAt(args, 0);
-  return session.write((tx) => setFields(tx, at, { key, fields }));
+  return session.write((tx) => setHashFields(tx, at, { key, fields }));
 }
 
 function hsetnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
   const field = { key: keyAt(args, 0), name: keyAt(args, 1), value: argumentAt(args, 2) };
-  reply.integer(session.write((tx) => setFieldIfAbsent(tx, at, field)) ? 1 : 0);
+  reply.integer(session.write((tx) => setHashFieldIfAbsent(tx, at, field)) ? 1 : 0);
 }
 
 function fieldOf(session: KeySession, args: readonly Buffer[]): Buffer | undefined {
-  return getField(session.view(), session.keys(), { key: keyAt(args, 0), name: keyAt(args, 1) });
+  return getHashField(session.view(), session.keys(), {
+    key: keyAt(args, 0),
+    name: keyAt(args, 1),
+  });
 }
 
 function hget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -188,13 +191,13 @@ function hget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 
 function hmget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const names = keysFrom(args, 1);
-  const values = getFields(session.view(), session.keys(), { key: keyAt(args, 0), names });
+  const values = getHashFields(session.view(), session.keys(), { key: keyAt(args, 0), names });
   reply.array(values.length);
   for (const value of values) reply.bulkOrNull(value);
 }
 
 function allFields(session: KeySession, args: readonly Buffer[]): HashField[] {
-  return listFields(session.view(), session.keys(), { key: keyAt(args, 0) });
+  return listHashFields(session.view(), session.keys(), { key: keyAt(args, 0) });
 }
 
 function hgetall({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -221,13 +224,13 @@ function hvals({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
 function hdel({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
   const removal = { key: keyAt(args, 0), names: keysFrom(args, 1) };
-  reply.integer(session.write((tx) => deleteFields(tx, at, removal)));
+  reply.integer(session.write((tx) => deleteHashFields(tx, at, removal)));
 }
 
 function hincrby({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
   const change = { key: keyAt(args, 0), name: keyAt(args, 1), by: int64At(args, 2) };
-  reply.integer(session.write((tx) => incrementField(tx, at, change)));
+  reply.integer(session.write((tx) => incrementHashField(tx, at, change)));
 }
 
 function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -235,7 +238,7 @@ function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: R
   const by = parseLongDouble(argumentAt(args, 2));
   if (by === "infinite") throw new ReplyError(nonFiniteValueMessage);
   const change = { key: keyAt(args, 0), name: keyAt(args, 1), by };
-  reply.binary(session.write((tx) => incrementFieldFloat(tx, at, change)));
+  reply.binary(session.write((tx) => incrementHashFieldFloat(tx, at, change)));
 }
 
 function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -1,7 +1,7 @@
 /** Implements the HyperLogLog commands. */
 import {
   addToSketch,
-  countSketches,
+  estimateUnionCardinality,
   mergeSketches,
 } from "../../../models/keys/hyperloglog/hyperloglogs.ts";
 import {
@@ -33,7 +33,7 @@ export const hyperLogLogCommands = defineCommands(
       keys: allKeyPositions,
       summary: "Estimates the number of different elements in HyperLogLogs",
       run: ({ session }, args, reply) => {
-        reply.integer(countSketches(session.view(), session.keys(), keysFrom(args, 0)));
+        reply.integer(estimateUnionCardinality(session.view(), session.keys(), keysFrom(args, 0)));
       },
     },
     pfmerge: {

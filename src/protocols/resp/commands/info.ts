@@ -1,8 +1,8 @@
 /** Implements INFO, with the sections and field names that Redis clients and tools expect. */
 import { productVersion } from "../../../base/product-version.ts";
-import { averageTtl } from "../../../models/keys/average-ttl.ts";
+import { averageTtlMs } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countKeysWithExpiry } from "../../../models/keys/keys.ts";
-import { DATABASE_COUNT } from "../../../models/namespaces/databases.ts";
+import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts";
 import type { RespClient, RespServer } from "../command.ts";
 import { isCluster, knownNodes } from "../known-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -131,12 +131,12 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
     if (!access.isUnrestricted && !access.mayUseNamespace(name)) return [];
     const view = session.view();
     const selected = session.keys();
-    return Array.from({ length: DATABASE_COUNT }).flatMap((_, database): InfoField[] => {
+    return Array.from({ length: DATABASES_PER_NAMESPACE }).flatMap((_, database): InfoField[] => {
       const keys = selected.inDatabase(database);
       const count = countKeys(view, keys.space);
       if (count === 0) return [];
       const timed = countKeysWithExpiry(view, keys.space);
-      const ttl = timed === 0 ? 0 : averageTtl(view, keys);
+      const ttl = timed === 0 ? 0 : averageTtlMs(view, keys);
       return [[`db${database}`, `keys=${count},expires=${timed},avg_ttl=${ttl}`]];
     });
   },

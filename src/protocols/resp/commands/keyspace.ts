@@ -1,5 +1,5 @@
 /** Implements DBSIZE, FLUSHDB and FLUSHALL, which work on whole keyspaces. */
-import { removeAllKeys, removeKeysEverywhere } from "../../../models/keys/generic.ts";
+import { removeKeysInNamespace, removeKeysInAllNamespaces } from "../../../models/keys/generic.ts";
 import { countKeys } from "../../../models/keys/keys.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { RespClient } from "../command.ts";
@@ -24,14 +24,15 @@ export const keyspaceCommands = defineCommands(
       summary: "Removes all keys of the namespace",
       run: (client, args, reply) => {
         const { space } = client.session.keys();
-        flush(client, args, { reply, remove: (tx) => removeAllKeys(tx, space) });
+        flush(client, args, { reply, remove: (tx) => removeKeysInNamespace(tx, space) });
       },
     },
     flushall: {
       arity: -1,
       flags: slowRemoveFlags,
       summary: "Removes all keys of all namespaces",
-      run: (client, args, reply) => flush(client, args, { reply, remove: removeKeysEverywhere }),
+      run: (client, args, reply) =>
+        flush(client, args, { reply, remove: removeKeysInAllNamespaces }),
     },
   },
 );

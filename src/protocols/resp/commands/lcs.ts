@@ -1,7 +1,11 @@
 /** Implements LCS, which finds the longest common subsequence of two strings. */
 import { typeOfKey } from "../../../models/keys/generic.ts";
-import { keyTypes } from "../../../models/keys/header.ts";
-import { findMatches, lcsTable, subsequence } from "../../../models/keys/lcs.ts";
+import { keyTypeCodes } from "../../../models/keys/header.ts";
+import {
+  findLcsMatches,
+  buildLcsTable,
+  longestCommonSubsequence,
+} from "../../../models/keys/lcs.ts";
 import { getString } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
@@ -15,7 +19,7 @@ export function lcs({ session }: RespClient, args: readonly Buffer[], reply: Rep
   const stringAt = (at: number): Buffer => {
     const key = keyAt(args, at);
     const type = typeOfKey(session.view(), session.keys(), key);
-    if (type !== undefined && type !== keyTypes.string) {
+    if (type !== undefined && type !== keyTypeCodes.string) {
       throw new ReplyError("ERR The specified keys must contain string values");
     }
     return getString(session.view(), session.keys(), key) ?? Buffer.alloc(0);
@@ -28,10 +32,10 @@ export function lcs({ session }: RespClient, args: readonly Buffer[], reply: Rep
       "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
     );
   }
-  const table = lcsTable(first, second);
+  const table = buildLcsTable(first, second);
   if (options.length) reply.integer(table.length);
   else if (options.indexes) writeMatches(table, options, reply);
-  else reply.bulk(subsequence(table));
+  else reply.bulk(longestCommonSubsequence(table));
 }
 
 interface LcsOptions {
@@ -59,11 +63,11 @@ function lcsOptions(args: readonly Buffer[]): LcsOptions {
 }
 
 function writeMatches(
-  table: ReturnType<typeof lcsTable>,
+  table: ReturnType<typeof buildLcsTable>,
   { lengthMin, withLength }: LcsOptions,
   reply: ReplyWriter,
 ): void {
-  const matches = findMatches(table).filter((match) => match.length >= lengthMin);
+  const matches = findLcsMatches(table).filter((match) => match.length >= lengthMin);
   const shown = matches.map(({ first, second, length }) => {
     const ranges = [first, second].map((start) => [start, start + length - 1]);
     return withLength ? [...ranges, length] : ranges;

@@ -1,6 +1,6 @@
 /** Implements the commands that pop or move list elements, including their blocking forms. */
 import type { Key } from "../../../base/key.ts";
-import { keyTypes } from "../../../models/keys/header.ts";
+import { keyTypeCodes } from "../../../models/keys/header.ts";
 import { moveElement, popElements } from "../../../models/keys/lists/lists.ts";
 import type { ListEnd } from "../../../models/keys/lists/lists.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
@@ -20,7 +20,7 @@ import {
 import { firstResult, mayBlock, replyOrBlock, timeoutAt } from "./blocking.ts";
 import { parseMultiPopArguments, parsePopCount } from "./member-arguments.ts";
 
-const type = keyTypes.list;
+const type = keyTypeCodes.list;
 const plainPop = { arity: -2, flags: fastRemoveFlags, keys: firstKeyPositions, since: "1.0.0" };
 const blockingPop = {
   arity: -3,

@@ -1,7 +1,7 @@
 /** Implements the list commands of Redis 7. The pop commands are in list-pops.ts. */
 import { noSuchKeyMessage } from "../../../models/keys/key-error.ts";
 import {
-  findElements,
+  findElementIndexes,
   getElement,
   getElements,
   insertElement,
@@ -166,7 +166,7 @@ function lpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
     else throw syntaxError();
     hasCount ||= word === "COUNT";
   }
-  const indexes = findElements(session.view(), session.keys(), search);
+  const indexes = findElementIndexes(session.view(), session.keys(), search);
   reply.value(hasCount ? indexes : indexes[0]);
 }
 

@@ -3,7 +3,7 @@
  * Changes take effect immediately, and are not part of an open transaction.
  */
 import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
-import { listNamespaces, namespaceExistsIn } from "../../../models/namespaces/namespaces.ts";
+import { listNamespaces, namespaceExistsInView } from "../../../models/namespaces/namespaces.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -43,7 +43,7 @@ const subcommands: Subcommands = {
     flags: readOnlyFlags,
     summary: "Returns whether a namespace exists",
     run: ({ session }, [path], reply) => {
-      const exists = session.readApart((view) => namespaceExistsIn(view, String(path)));
+      const exists = session.readApart((view) => namespaceExistsInView(view, String(path)));
       reply.integer(exists ? 1 : 0);
     },
   },

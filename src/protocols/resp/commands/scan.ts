@@ -6,9 +6,9 @@ import { globMatches, globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import type { KeyPage } from "../../../models/keys/generic.ts";
 import { listKeys, randomKey, typeOfKey } from "../../../models/keys/generic.ts";
-import { countFields, listFields } from "../../../models/keys/hashes.ts";
+import { countHashFields, listHashFields } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
-import { keyTypes } from "../../../models/keys/header.ts";
+import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { MemberPage } from "../../../models/keys/members.ts";
 import { shortenLongName } from "../../../models/keys/rows.ts";
 import type { RespClient } from "../command.ts";
@@ -64,7 +64,7 @@ interface ScanOptions {
   type: string | undefined;
 }
 
-const typeNames: ReadonlyMap<string, number> = new Map(Object.entries(keyTypes));
+const typeNames: ReadonlyMap<string, number> = new Map(Object.entries(keyTypeCodes));
 
 function keys({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const pattern = keyAt(args, 0);
@@ -170,16 +170,20 @@ export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyW
   const { session } = client;
   const key = keyAt(args, 0);
   const { cursor, items } = scanElements<HashField>(client, args, () => {
-    const length = countFields(session.view(), session.keys(), key);
+    const length = countHashFields(session.view(), session.keys(), key);
     const whole = (): HashField[] | undefined => {
-      const fields = listFields(session.view(), session.keys(), { key, limit: length });
+      const fields = listHashFields(session.view(), session.keys(), { key, limit: length });
       return collectIfAllShort(fields, ([name, value]) => Math.max(name.length, value.length));
     };
     const page = (from: Key, limit: number): MemberPage<HashField> => {
       const all = from === "" && length <= SINGLE_PAGE_ELEMENTS_MAX && whole();
       if (all) return { items: all, next: undefined };
       const after = from === "" ? {} : { after: from.slice(1) };
-      const found = listFields(session.view(), session.keys(), { key, limit: limit + 1, ...after });
+      const found = listHashFields(session.view(), session.keys(), {
+        key,
+        limit: limit + 1,
+        ...after,
+      });
       // The "=" prefix distinguishes an empty field name from the start position.
       const next = found.length > limit ? `=${found[limit - 1]?.[0]}` : undefined;
       return { items: found.slice(0, limit), next };

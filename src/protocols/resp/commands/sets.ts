@@ -3,10 +3,10 @@ import type { Key } from "../../../base/key.ts";
 import {
   addToSet,
   combineSets,
-  isInteger,
-  listMembers,
+  isIntegerMember,
+  collectMembersWithinLimit,
   moveBetweenSets,
-  ORDERED_INTEGERS_MAX,
+  INTSET_MEMBERS_MAX,
   popFromSet,
   readSet,
   removeFromSet,
@@ -230,12 +230,12 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
       set && {
         nameOf: (member) => member,
         page: (from, limit) => {
-          if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
+          if (set.size > INTSET_MEMBERS_MAX || from !== "") return set.page(from, limit);
           const all = collectIfAllShort(set.members(), (member) => member.length);
           // Redis 7.0 returns only integer sets in one call, and clients expect that version's
           // paging.
-          if (all?.every(isInteger) !== true) return set.page(from, limit);
-          return { items: listMembers(all), next: undefined };
+          if (all?.every(isIntegerMember) !== true) return set.page(from, limit);
+          return { items: collectMembersWithinLimit(all), next: undefined };
         },
       }
     );
@@ -248,7 +248,7 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 function combining(operation: SetOperation): CommandHandler {
   return (client, args, reply) => {
     const sets = args.map((_, at) => setAt(client, args, at));
-    writeSet(reply, listMembers(combineSets(operation, sets)));
+    writeSet(reply, collectMembersWithinLimit(combineSets(operation, sets)));
   };
 }
 
@@ -257,7 +257,7 @@ function storing(operation: SetOperation): CommandHandler {
     const keys = session.keys();
     const size = session.write((tx) => {
       const sets = keysFrom(args, 1).map((key) => readSet(tx, keys, key));
-      const members = listMembers(combineSets(operation, sets));
+      const members = collectMembersWithinLimit(combineSets(operation, sets));
       return storeSet(tx, keys, { key: keyAt(args, 0), members, event: `s${operation}store` });
     });
     reply.integer(size);

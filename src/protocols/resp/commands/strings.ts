@@ -1,23 +1,23 @@
 /** Implements the string commands of Redis 7. The bitmap commands are in bits.ts. */
-import { KeyError, decrementOverflowMessage } from "../../../models/keys/key-error.ts";
+import { KeyCommandError, decrementOverflowMessage } from "../../../models/keys/key-error.ts";
 import { headerBodyOffset } from "../../../models/keys/header.ts";
 import {
   appendString,
-  findString,
-  getAndDelete,
-  getAndExpire,
+  findStringHeaderRow,
+  getAndDeleteString,
+  getStringAndSetExpiry,
   getString,
   getStrings,
   incrementFloat,
   incrementString,
-  overwriteString,
-  setAllIfAbsent,
+  overwriteStringRange,
+  setStringsIfAllAbsent,
   setString,
   setStringWithOptions,
   substring,
 } from "../../../models/keys/strings.ts";
-import type { NewExpiry } from "../../../models/keys/keys.ts";
-import type { SetResult } from "../../../models/keys/strings.ts";
+import type { ExpiryUpdate } from "../../../models/keys/keys.ts";
+import type { SetStringResult } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
 import { arityError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -210,7 +210,7 @@ export const stringCommands = defineCommands(
 );
 
 function get({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const row = findString(session.view(), session.keys(), keyAt(args, 0));
+  const row = findStringHeaderRow(session.view(), session.keys(), keyAt(args, 0));
   if (row === undefined) reply.null();
   else reply.bulkFrom(row, headerBodyOffset(row));
 }
@@ -228,7 +228,7 @@ function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const expiry = newExpiry(words, { now: at.now, command: "set" });
   const { only, get: wantsOld } = words;
   const options = { key, value, expiry: words.keep ? "keep" : expiry, wantsOld } as const;
-  const result = session.write((tx): SetResult => {
+  const result = session.write((tx): SetStringResult => {
     return setStringWithOptions(tx, at, only === undefined ? options : { ...options, only });
   });
   if (wantsOld) reply.bulkOrNull(result.old);
@@ -281,13 +281,13 @@ function getex({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
     reply.bulkOrNull(value);
     return;
   }
-  const expiry: NewExpiry = newExpiry(words, { now: at.now, command: "getex" });
-  reply.bulkOrNull(session.write((tx) => getAndExpire(tx, at, { key, expiry })));
+  const expiry: ExpiryUpdate = newExpiry(words, { now: at.now, command: "getex" });
+  reply.bulkOrNull(session.write((tx) => getStringAndSetExpiry(tx, at, { key, expiry })));
 }
 
 function getdel({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  reply.bulkOrNull(session.write((tx) => getAndDelete(tx, at, keyAt(args, 0))));
+  reply.bulkOrNull(session.write((tx) => getAndDeleteString(tx, at, keyAt(args, 0))));
 }
 
 function getset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -327,7 +327,7 @@ function mset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 function msetnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const pairs = pairsOf(args, "msetnx");
   const at = session.keys();
-  reply.integer(session.write((tx) => setAllIfAbsent(tx, at, pairs)) ? 1 : 0);
+  reply.integer(session.write((tx) => setStringsIfAllAbsent(tx, at, pairs)) ? 1 : 0);
 }
 
 function append({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -350,7 +350,7 @@ function getrange({ session }: RespClient, args: readonly Buffer[], reply: Reply
 function setrange({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
   const write = { key: keyAt(args, 0), offset: integerAt(args, 1), value: argumentAt(args, 2) };
-  reply.integer(session.write((tx) => overwriteString(tx, at, write)));
+  reply.integer(session.write((tx) => overwriteStringRange(tx, at, write)));
 }
 
 function increment(
@@ -364,7 +364,7 @@ function increment(
 
 function decrby(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const by = int64At(args, 1);
-  if (by === -(2n ** 63n)) throw new KeyError(decrementOverflowMessage);
+  if (by === -(2n ** 63n)) throw new KeyCommandError(decrementOverflowMessage);
   increment(client, keyAt(args, 0), { reply, by: -by });
 }
 

@@ -11,14 +11,19 @@ import {
   encodeD128,
   encodeF64,
   encodeI64,
-  incrementD128,
-  incrementF64,
-  incrementI64,
+  createD128Incrementer,
+  createF64Incrementer,
+  createI64Incrementer,
   parseF64,
   parseI64,
 } from "../../../models/zmap/numbers.ts";
-import type { Increment } from "../../../models/zmap/numbers.ts";
-import { zmodifyWithoutRead, zget, zset, zreadModifyWrite } from "../../../models/zmap/zmap.ts";
+import type { ValueIncrementer } from "../../../models/zmap/numbers.ts";
+import {
+  modifyZMapValueWithoutRead,
+  getZMapValue,
+  setZMapValue,
+  readModifyWriteZMapValue,
+} from "../../../models/zmap/zmap.ts";
 import type { CommandHandler } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
@@ -37,7 +42,7 @@ interface NumberType {
   readonly name: string;
   readonly what: string;
   readonly encode: (text: string) => Uint8Array;
-  readonly increment: (text: string) => Increment;
+  readonly increment: (text: string) => ValueIncrementer;
   readonly isBlind: boolean;
   readonly reply: (reply: ReplyWriter, value: Uint8Array) => void;
 }
@@ -47,7 +52,7 @@ const types: readonly NumberType[] = [
     name: "I64",
     what: "64-bit integer",
     encode: (text) => encodeI64(parseI64(text)),
-    increment: (text) => incrementI64(parseI64(text)),
+    increment: (text) => createI64Incrementer(parseI64(text)),
     isBlind: true,
     reply: (reply, value) => reply.integer(decodeI64(value)),
   },
@@ -55,7 +60,7 @@ const types: readonly NumberType[] = [
     name: "F64",
     what: "double",
     encode: (text) => encodeF64(parseF64(text)),
-    increment: (text) => incrementF64(parseF64(text)),
+    increment: (text) => createF64Incrementer(parseF64(text)),
     isBlind: false,
     reply: (reply, value) => reply.double(decodeF64(value)),
   },
@@ -63,7 +68,7 @@ const types: readonly NumberType[] = [
     name: "D128",
     what: "128-bit decimal",
     encode: encodeD128,
-    increment: incrementD128,
+    increment: createD128Incrementer,
     isBlind: false,
     reply: (reply, value) => reply.text(decodeD128(value)),
   },
@@ -91,7 +96,7 @@ function setter({ encode }: NumberType): CommandHandler {
   return ({ session }, args, reply) => {
     const entry = { key: keyAt(args, 0), value: encode(argumentAt(args, 1).toString("latin1")) };
     const space = session.zmap;
-    session.write((tx) => zset(tx, space, entry));
+    session.write((tx) => setZMapValue(tx, space, entry));
     reply.ok();
   };
 }
@@ -102,7 +107,7 @@ function incrementer({ increment, isBlind }: NumberType): CommandHandler {
     const key = keyAt(args, 0);
     const space = session.zmap;
     session.write((tx) =>
-      (isBlind ? zmodifyWithoutRead : zreadModifyWrite)(tx, space, { key, change }),
+      (isBlind ? modifyZMapValueWithoutRead : readModifyWriteZMapValue)(tx, space, { key, change }),
     );
     reply.ok();
   };
@@ -111,7 +116,7 @@ function incrementer({ increment, isBlind }: NumberType): CommandHandler {
 function getter(type: NumberType): CommandHandler {
   return ({ session }, args, reply) => {
     const space = session.zmap;
-    const value = zget(session.view(), space, keyAt(args, 0));
+    const value = getZMapValue(session.view(), space, keyAt(args, 0));
     if (value === undefined) reply.null();
     else type.reply(reply, value);
   };

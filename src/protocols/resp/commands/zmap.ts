@@ -3,17 +3,17 @@
  * by key.
  */
 import type { KeyRange } from "../../../engine/auth/key-range.ts";
-import { estimateSize } from "../../../models/zmap/estimate-size.ts";
-import { createMutation, mutationKinds } from "../../../models/zmap/mutations.ts";
-import { keySelectors, selectKey } from "../../../models/zmap/scan.ts";
+import { estimateZMapRangeBytes } from "../../../models/zmap/estimate-size.ts";
+import { createAtomicMutation, mutationKinds } from "../../../models/zmap/mutations.ts";
+import { keySelectors, resolveKeySelector } from "../../../models/zmap/scan.ts";
 import type { KeySelector } from "../../../models/zmap/scan.ts";
 import {
-  zmodifyWithoutRead,
-  zdel,
-  zdelRange,
-  zget,
-  zgetRange,
-  zset,
+  modifyZMapValueWithoutRead,
+  deleteZMapKey,
+  deleteZMapRange,
+  getZMapValue,
+  getZMapRange,
+  setZMapValue,
 } from "../../../models/zmap/zmap.ts";
 import type { Key } from "../../../base/key.ts";
 import type { RespClient } from "../command.ts";
@@ -51,7 +51,7 @@ export const zmapCommands = defineCommands(
       run: ({ session }, args, reply) => {
         const entry = { key: keyAt(args, 0), value: argumentAt(args, 1) };
         const space = session.zmap;
-        session.write((tx) => zset(tx, space, entry));
+        session.write((tx) => setZMapValue(tx, space, entry));
         reply.ok();
       },
     },
@@ -61,7 +61,7 @@ export const zmapCommands = defineCommands(
       summary: "Returns the value under a key",
       run: ({ session }, args, reply) => {
         const space = session.zmap;
-        reply.bulkOrNull(zget(session.view(), space, keyAt(args, 0)));
+        reply.bulkOrNull(getZMapValue(session.view(), space, keyAt(args, 0)));
       },
     },
     ZDEL: {
@@ -70,7 +70,7 @@ export const zmapCommands = defineCommands(
       summary: "Deletes a key, if it exists",
       run: ({ session }, args, reply) => {
         const space = session.zmap;
-        session.write((tx) => zdel(tx, space, keyAt(args, 0)));
+        session.write((tx) => deleteZMapKey(tx, space, keyAt(args, 0)));
         reply.ok();
       },
     },
@@ -82,7 +82,9 @@ export const zmapCommands = defineCommands(
       findRange: halfOpenRange,
       run: ({ session }, args, reply) => {
         const space = session.zmap;
-        session.write((tx) => zdelRange(tx, space, { begin: endAt(args, 0), end: endAt(args, 1) }));
+        session.write((tx) =>
+          deleteZMapRange(tx, space, { begin: endAt(args, 0), end: endAt(args, 1) }),
+        );
         reply.ok();
       },
     },
@@ -109,7 +111,7 @@ export const zmapCommands = defineCommands(
       run: ({ session }, args, reply) => {
         const space = session.zmap;
         const range = { begin: endAt(args, 0), end: endAt(args, 1) };
-        reply.integer(estimateSize(session.view(), space, range));
+        reply.integer(estimateZMapRangeBytes(session.view(), space, range));
       },
     },
     ZMUTATE: {
@@ -160,7 +162,7 @@ function getRange(
   if (args.length > RANGE_ARGUMENTS_MAX) throw arityError("ZGETRANGE");
   const space = session.zmap;
   const { begin, end } = halfOpenRange(args);
-  const entries = zgetRange(session.view(), space, {
+  const entries = getZMapRange(session.view(), space, {
     begin,
     end,
     ...rangeOptions(args),
@@ -217,7 +219,7 @@ function getKey(
   const space = session.zmap;
   const key = keyAt(args, 0);
   const within = account.access.readableRangeAround(key);
-  const found = selectKey(session.view(), space, { key, selector, within });
+  const found = resolveKeySelector(session.view(), space, { key, selector, within });
   if (found === undefined) reply.null();
   else reply.binary(found);
 }
@@ -232,11 +234,11 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   const param = Buffer.from(argumentAt(args, 1));
   const change = {
     key: keyAt(args, 0),
-    change: createMutation(kind, param),
+    change: createAtomicMutation(kind, param),
     heldBytes: param.length,
   };
   const space = session.zmap;
-  session.write((tx) => zmodifyWithoutRead(tx, space, change));
+  session.write((tx) => modifyZMapValueWithoutRead(tx, space, change));
   reply.ok();
 }
 

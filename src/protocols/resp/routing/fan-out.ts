@@ -5,7 +5,7 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
 import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-keys.ts";
-import { keyTypes } from "../../../models/keys/header.ts";
+import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -158,7 +158,7 @@ async function scan(
       limit,
     });
     for (const { key, type } of keys)
-      if (matchesScanOptions(options, key, keyTypes[type])) found.push(key);
+      if (matchesScanOptions(options, key, keyTypeCodes[type])) found.push(key);
     limit -= Math.max(1, keys.length);
     from = next;
   }

@@ -3,7 +3,7 @@
  * scope, metric or data point drops only its own points; a malformed container refuses the request.
  */
 import { isCronosError } from "../../../../base/errors.ts";
-import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
+import { SERIES_FIELD_KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
@@ -143,8 +143,8 @@ function withTags(context: Context, added: readonly (readonly [string, string])[
       const before: string | undefined = tags.get(key);
       tags.set(key, value);
       length += key.length + value.length;
-      if (length > KEY_BYTES_MAX)
-        throw invalidOtlpError(`attributes exceed ${KEY_BYTES_MAX} bytes`);
+      if (length > SERIES_FIELD_KEY_BYTES_MAX)
+        throw invalidOtlpError(`attributes exceed ${SERIES_FIELD_KEY_BYTES_MAX} bytes`);
       key = `outer.${key}`;
       value = before === value ? undefined : before;
     }

@@ -15,7 +15,7 @@ import {
   WIRE_TYPE_FIXED64,
   WIRE_TYPE_VARINT,
 } from "../../../../base/protobuf.ts";
-import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
+import { SERIES_FIELD_KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
@@ -203,8 +203,8 @@ class Labels {
     else if (name === "") this.fault = "has a label without a name";
     else if ((this.#values.get(name) ?? value) !== value) {
       this.fault = `has the label ${JSON.stringify(name.slice(0, 100))} twice`;
-    } else if ((this.#length += name.length + value.length + 2) > KEY_BYTES_MAX) {
-      this.fault = `has labels that are too long: expected at most ${KEY_BYTES_MAX} bytes`;
+    } else if ((this.#length += name.length + value.length + 2) > SERIES_FIELD_KEY_BYTES_MAX) {
+      this.fault = `has labels that are too long: expected at most ${SERIES_FIELD_KEY_BYTES_MAX} bytes`;
     } else this.#values.set(name, value);
   }
 }

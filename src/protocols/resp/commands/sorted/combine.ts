@@ -1,12 +1,15 @@
 /** Implements unions, intersections and differences of sorted sets. */
-import type { KeyContext } from "../../../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../../../models/keys/keys.ts";
 import type { SetOperation } from "../../../../models/keys/sets/sets.ts";
 import {
-  combineUnordered,
+  combineSortedSetsUnordered,
   combineSortedSets,
-  readScoredSource,
+  readSortedSetOperand,
 } from "../../../../models/keys/sorted/combine.ts";
-import type { SortedSetCombination, ScoredSource } from "../../../../models/keys/sorted/combine.ts";
+import type {
+  CombineSortedSetsRequest,
+  SortedSetOperand,
+} from "../../../../models/keys/sorted/combine.ts";
 import { parseScore } from "../../../../models/keys/sorted/scores.ts";
 import { storeSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { ReadView } from "../../../../store/base-tree.ts";
@@ -99,28 +102,28 @@ function storing(operation: SetOperation): CommandHandler {
 function zintercard({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const sources = sourcesOf(session.view(), session.keys(), { name: "zintercard", args });
   const limit = parseCardinalityLimit(args, 1 + sources.length);
-  reply.integer(countUpTo(combineUnordered({ operation: "inter", sources }), limit));
+  reply.integer(countUpTo(combineSortedSetsUnordered({ operation: "inter", sources }), limit));
 }
 
 /** Opens the source keys. `args` must start with the number of keys. */
 function sourcesOf(
   view: ReadView,
-  keys: KeyContext,
+  keys: KeyOperationContext,
   { name, args }: { readonly name: string; readonly args: readonly Buffer[] },
-): ScoredSource[] {
+): SortedSetOperand[] {
   const length = integerAt(args, 0);
   if (length < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${name}' command`);
   if (length >= args.length) throw syntaxError();
-  return Array.from({ length }, (_, at) => readScoredSource(view, keys, keyAt(args, 1 + at)));
+  return Array.from({ length }, (_, at) => readSortedSetOperand(view, keys, keyAt(args, 1 + at)));
 }
 
 function withOptions(
-  { operation, sources }: SortedSetCombination,
+  { operation, sources }: CombineSortedSetsRequest,
   args: readonly Buffer[],
   allowsScores: boolean,
-): SortedSetCombination & { readonly withScores: boolean } {
-  let weights: SortedSetCombination["weights"];
-  let aggregate: SortedSetCombination["aggregate"];
+): CombineSortedSetsRequest & { readonly withScores: boolean } {
+  let weights: CombineSortedSetsRequest["weights"];
+  let aggregate: CombineSortedSetsRequest["aggregate"];
   let withScores = false;
   for (let at = 1 + sources.length; at < args.length; at++) {
     if (allowsScores && isKeyword(args[at], "WITHSCORES")) withScores = true;

@@ -1,6 +1,6 @@
 /** Implements the commands on individual members of sorted sets. */
 import { notFloatMessage } from "../../../../models/keys/key-error.ts";
-import { parseScore, scoreText } from "../../../../models/keys/sorted/scores.ts";
+import { parseScore, formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
 import { addToSortedSet, removeFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { SortedSetAddRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
@@ -209,5 +209,5 @@ function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
   });
   reply.array(2);
   reply.text(cursor);
-  reply.binaries(items.flatMap(({ member, score }) => [member, scoreText(score)]));
+  reply.binaries(items.flatMap(({ member, score }) => [member, formatScore(score)]));
 }

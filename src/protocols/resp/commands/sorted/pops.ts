@@ -1,6 +1,6 @@
 /** Implements the commands that pop members from sorted sets, including their blocking forms. */
 import type { Key } from "../../../../base/key.ts";
-import { keyTypes } from "../../../../models/keys/header.ts";
+import { keyTypeCodes } from "../../../../models/keys/header.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
 import { popFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { SortedSetPopRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
@@ -20,7 +20,7 @@ import { firstResult, replyOrBlock, timeoutAt } from "../blocking.ts";
 import { parseMultiPopArguments, parsePopCount } from "../member-arguments.ts";
 import { writeScoredMembers, writeScoredMember } from "./replies.ts";
 
-const type = keyTypes.zset;
+const type = keyTypeCodes.zset;
 const plain = { arity: -2, flags: fastRemoveFlags, keys: firstKeyPositions, since: "5.0.0" };
 const blocking = {
   arity: -3,

@@ -1,10 +1,10 @@
 /** Implements the commands on ranges of sorted sets. */
 import { sortKeyRangeOf } from "../../../../models/keys/sorted/ranges.ts";
 import type {
-  Bound,
-  MemberBound,
-  RangeQuery,
-  SortedRange,
+  RangeBound,
+  LexRangeBound,
+  SortedSetRangeQuery,
+  SortedSetRange,
   ScoreOrLexRange,
 } from "../../../../models/keys/sorted/ranges.ts";
 import { parseDouble } from "../../../../models/keys/sorted/scores.ts";
@@ -124,7 +124,7 @@ export const sortedRangeCommands = defineCommands(
 
 /** The range settings that a command's name implies. Options may supply the omitted settings. */
 interface Form {
-  readonly by?: SortedRange["by"];
+  readonly by?: SortedSetRange["by"];
   readonly reverse?: boolean;
   readonly stores?: true;
 }
@@ -158,7 +158,7 @@ function counting(by: ScoreOrLexRange["by"]): CommandHandler {
   };
 }
 
-function removing(by: SortedRange["by"]): CommandHandler {
+function removing(by: SortedSetRange["by"]): CommandHandler {
   return ({ session }, args, reply) => {
     const request = { key: keyAt(args, 0), range: rangeOf(args, by, false) };
     const keys = session.keys();
@@ -166,7 +166,10 @@ function removing(by: SortedRange["by"]): CommandHandler {
   };
 }
 
-function queryOf(args: readonly Buffer[], form: Form): RangeQuery & { withScores: boolean } {
+function queryOf(
+  args: readonly Buffer[],
+  form: Form,
+): SortedSetRangeQuery & { withScores: boolean } {
   let { by, reverse } = form;
   let withScores = false;
   let offset = 0;
@@ -193,7 +196,11 @@ function queryOf(args: readonly Buffer[], form: Form): RangeQuery & { withScores
   return { range: rangeOf(args, by, reverse), reverse, offset, count, withScores };
 }
 
-function rangeOf(args: readonly Buffer[], by: SortedRange["by"], reverse: boolean): SortedRange {
+function rangeOf(
+  args: readonly Buffer[],
+  by: SortedSetRange["by"],
+  reverse: boolean,
+): SortedSetRange {
   if (by !== "rank") return valueRangeOf(args, by, reverse);
   return { by, min: integerAt(args, 1), max: integerAt(args, 2) };
 }
@@ -210,7 +217,7 @@ function valueRangeOf(
   return { by, min: memberBound(min), max: memberBound(max) };
 }
 
-function scoreBound(text: string): Bound<number> {
+function scoreBound(text: string): RangeBound<number> {
   const isExclusive = text.startsWith("(");
   const number = isExclusive ? text.slice(1) : text;
   // Redis accepts an empty string and leading whitespace in a bound, though not in a score.
@@ -219,7 +226,7 @@ function scoreBound(text: string): Bound<number> {
   return { value, isExclusive };
 }
 
-function memberBound(text: string): MemberBound {
+function memberBound(text: string): LexRangeBound {
   if (text === "-" || text === "+") return text === "-" ? "first" : "last";
   const isExclusive = text.startsWith("(");
   if (isExclusive || text.startsWith("[")) return { value: text.slice(1), isExclusive };

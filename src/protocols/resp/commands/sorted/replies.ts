@@ -1,5 +1,5 @@
 /** Provides the helpers with which sorted set commands read their key and write scores. */
-import { scoreText } from "../../../../models/keys/sorted/scores.ts";
+import { formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember, SortedSet } from "../../../../models/keys/sorted/sorted-set.ts";
 import { readSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { RespClient } from "../../command.ts";
@@ -16,7 +16,7 @@ export function readSortedSetArgument(
 
 export function writeScore(reply: ReplyWriter, score: number | undefined): void {
   if (score === undefined) reply.null();
-  else reply.double(score, scoreText(score));
+  else reply.double(score, formatScore(score));
 }
 
 /** Writes a member and its score as two separate elements. */

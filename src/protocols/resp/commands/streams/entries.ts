@@ -3,11 +3,15 @@ import type { Key } from "../../../../base/key.ts";
 import {
   addEntry,
   deleteEntries,
-  setStreamId,
+  setStreamLastId,
   xsetidTooSmallError,
   trimStream,
 } from "../../../../models/keys/streams/entries.ts";
-import { idText, lowestId, parseIdPart } from "../../../../models/keys/streams/stream-id.ts";
+import {
+  formatStreamId,
+  lowestStreamId,
+  parseStreamIdHalf,
+} from "../../../../models/keys/streams/stream-id.ts";
 import {
   BLOCK_ENTRIES_DEFAULT,
   BLOCK_ENTRIES_MAX,
@@ -93,14 +97,14 @@ function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const at = client.session.keys();
   const added = client.session.write((tx) => addEntry(tx, at, entry));
   if (added === undefined) reply.null();
-  else reply.binary(idText(added));
+  else reply.binary(formatStreamId(added));
 }
 
 function newIdAt(args: readonly Buffer[], at: number): Key | undefined {
   const text = keyAt(args, at);
   if (text === "*") return undefined;
   return text.endsWith("-*")
-    ? (parseIdPart(text.slice(0, -2)) ?? throwInvalidStreamId())
+    ? (parseStreamIdHalf(text.slice(0, -2)) ?? throwInvalidStreamId())
     : streamIdAt(args, at);
 }
 
@@ -136,7 +140,7 @@ function parseOptions(args: readonly Buffer[]): Options {
       const isApproximate = isKeyword(sign, "~");
       at += isApproximate || isKeyword(sign, "=") ? 2 : 1;
       const maxLength = isLength ? amountAt(args, at, "MAXLEN") : Number.POSITIVE_INFINITY;
-      rule = { maxLength, minId: isLength ? lowestId : streamIdAt(args, at), isApproximate };
+      rule = { maxLength, minId: isLength ? lowestStreamId : streamIdAt(args, at), isApproximate };
     } else if (isKeyword(word, "LIMIT")) limit = amountAt(args, ++at, "LIMIT");
     else if (isKeyword(args[at], "NOMKSTREAM")) onlyIfExists = true;
     else return { rule, limit, onlyIfExists, next: at };
@@ -195,7 +199,7 @@ function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   const key = keyAt(args, 0);
   const id = streamIdAt(args, 1);
   let entriesAdded: number | undefined;
-  let maxDeletedId = lowestId;
+  let maxDeletedId = lowestStreamId;
   for (let at = 2; at < args.length; at += 2) {
     const word = at + 1 < args.length ? args[at] : undefined;
     if (isKeyword(word, "ENTRIESADDED")) {
@@ -207,6 +211,6 @@ function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
     } else throw syntaxError();
   }
   const keys = session.keys();
-  session.write((tx) => setStreamId(tx, keys, { key, id, entriesAdded, maxDeletedId }));
+  session.write((tx) => setStreamLastId(tx, keys, { key, id, entriesAdded, maxDeletedId }));
   reply.ok();
 }

@@ -5,10 +5,10 @@ import { noSuchKeyMessage } from "../../../../models/keys/key-error.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
   consumerGroupLag,
-  listPending,
+  listPendingEntries,
   ENTRIES_READ_UNKNOWN,
 } from "../../../../models/keys/streams/deliveries.ts";
-import { allIds, idText } from "../../../../models/keys/streams/stream-id.ts";
+import { fullStreamIdRange, formatStreamId } from "../../../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES_DEFAULT } from "../../../../models/keys/streams/stream.ts";
 import type { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler } from "../../command.ts";
@@ -57,13 +57,13 @@ function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
     length,
     "radix-tree-keys": blocks,
     "radix-tree-nodes": blocks + 1,
-    "last-generated-id": idText(state.lastId),
-    "max-deleted-entry-id": idText(state.maxDeletedId),
+    "last-generated-id": formatStreamId(state.lastId),
+    "max-deleted-entry-id": formatStreamId(state.maxDeletedId),
     "entries-added": state.entriesAdded,
-    "recorded-first-entry-id": idText(state.firstId),
+    "recorded-first-entry-id": formatStreamId(state.firstId),
   };
   const count = args.length === 1 ? 1 : fullCount(args);
-  const entries = stream.range({ ...allIds, count }).map(streamEntryReply);
+  const entries = stream.range({ ...fullStreamIdRange, count }).map(streamEntryReply);
   if (args.length > 1) {
     return { ...common, entries, groups: groups.map((group) => fullGroupInfo(group, count)) };
   }
@@ -82,10 +82,12 @@ function fullCount(args: readonly Buffer[]): number {
 
 function fullGroupInfo(group: ConsumerGroup, count: number): ReplyFields {
   const pendingOf = (consumer?: Key) => {
-    return listPending(group, { ...allIds, count, consumer, minIdleMs: 0 }).map((entry) => {
-      const owner = consumer === undefined ? [keyToBytes(entry.consumer)] : [];
-      return [idText(entry.id), ...owner, entry.deliveredAt, entry.deliveries];
-    });
+    return listPendingEntries(group, { ...fullStreamIdRange, count, consumer, minIdleMs: 0 }).map(
+      (entry) => {
+        const owner = consumer === undefined ? [keyToBytes(entry.consumer)] : [];
+        return [formatStreamId(entry.id), ...owner, entry.deliveredAt, entry.deliveries];
+      },
+    );
   };
   return {
     name: keyToBytes(group.state.name),
@@ -111,7 +113,7 @@ function groupsInfo(stream: Stream): ReplyValue {
 function positionInfo(group: ConsumerGroup): ReplyFields {
   const { lastId, entriesRead } = group.state;
   return {
-    "last-delivered-id": idText(lastId),
+    "last-delivered-id": formatStreamId(lastId),
     "entries-read": entriesRead === ENTRIES_READ_UNKNOWN ? null : entriesRead,
     lag: consumerGroupLag(group),
   };

@@ -3,14 +3,19 @@ import { keyToBytes } from "../../../../base/key.ts";
 import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
-  acknowledge,
+  acknowledgeEntries,
   claimEntries,
   claimIdleEntries,
   pendingEntryIdleMs,
-  listPending,
+  listPendingEntries,
 } from "../../../../models/keys/streams/deliveries.ts";
-import type { PendingRange } from "../../../../models/keys/streams/deliveries.ts";
-import { allIds, idText, lowestId, parseId } from "../../../../models/keys/streams/stream-id.ts";
+import type { PendingEntriesQuery } from "../../../../models/keys/streams/deliveries.ts";
+import {
+  fullStreamIdRange,
+  formatStreamId,
+  lowestStreamId,
+  parseStreamId,
+} from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
@@ -70,7 +75,7 @@ export const streamPendingCommands = defineCommands(
 function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const count = changeStream(client, keyAt(args, 0), (tx, stream) => {
     const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
-    return group === undefined ? 0 : acknowledge(tx, group, streamIdsFrom(args, 2));
+    return group === undefined ? 0 : acknowledgeEntries(tx, group, streamIdsFrom(args, 2));
   });
   reply.integer(count);
 }
@@ -79,16 +84,21 @@ function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const range = args.length === 2 ? undefined : pendingRange(args);
   const group = requireStreamAndGroup(readStream(client, keyAt(args, 0)), args);
   if (range === undefined) return writeSummary(reply, group);
-  const entries = listPending(group, range);
+  const entries = listPendingEntries(group, range);
   reply.array(entries.length);
   for (const entry of entries) {
     const { id, consumer, deliveries } = entry;
-    reply.value([idText(id), keyToBytes(consumer), pendingEntryIdleMs(group, entry), deliveries]);
+    reply.value([
+      formatStreamId(id),
+      keyToBytes(consumer),
+      pendingEntryIdleMs(group, entry),
+      deliveries,
+    ]);
   }
 }
 
 /** Parses `key group [IDLE ms] start end count [consumer]`. */
-function pendingRange(args: readonly Buffer[]): PendingRange {
+function pendingRange(args: readonly Buffer[]): PendingEntriesQuery {
   if (args.length < 5 || args.length > 8) throw syntaxError();
   const hasIdle = isKeyword(args[2], "IDLE");
   const minIdleMs = hasIdle ? integerAt(args, 3) : 0;
@@ -107,8 +117,8 @@ function writeSummary(reply: ReplyWriter, group: ConsumerGroup): void {
   reply.array(4);
   reply.integer(group.state.pending);
   for (const reverse of [false, true]) {
-    const [entry] = group.pendingIn({ ...allIds, count: 1, reverse });
-    reply.value(entry && idText(entry.id));
+    const [entry] = group.pendingIn({ ...fullStreamIdRange, count: 1, reverse });
+    reply.value(entry && formatStreamId(entry.id));
   }
   const owners = group.consumers().filter(({ pending }) => pending > 0);
   if (owners.length === 0) reply.nullArray();
@@ -127,10 +137,10 @@ function xclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
 function parseClaim(args: readonly Buffer[], now: number) {
   const claim = { ...claimer(args, "XCLAIM"), force: false, deliveredAt: -1, deliveries: -1 };
   const ids: StreamId[] = [];
-  let lastId = lowestId;
+  let lastId = lowestStreamId;
   let at = 4;
   for (; at < args.length; at++) {
-    const id = parseId(keyAt(args, at));
+    const id = parseStreamId(keyAt(args, at));
     if (id === undefined) break;
     ids.push(id);
   }
@@ -162,7 +172,7 @@ function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   const result = changeStream(client, keyAt(args, 0), (tx, stream) => {
     const group = requireStreamAndGroup(stream, args);
     const { next, claimed, deleted } = claimIdleEntries(tx, group, claim);
-    return [idText(next), claimedValue(group, claimed, claim), deleted.map(idText)];
+    return [formatStreamId(next), claimedValue(group, claimed, claim), deleted.map(formatStreamId)];
   });
   reply.value(result);
 }
@@ -178,5 +188,5 @@ function claimedValue(
   { justIds }: { readonly justIds: boolean },
 ) {
   const limit = new ResultSizeLimiter();
-  return ids.map((id) => (justIds ? idText(id) : streamEntryReply(stream.get(id, limit))));
+  return ids.map((id) => (justIds ? formatStreamId(id) : streamEntryReply(stream.get(id, limit))));
 }

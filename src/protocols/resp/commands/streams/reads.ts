@@ -1,12 +1,12 @@
 /** Implements XREAD and XREADGROUP. */
 import { keyFromBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
-import { headerType, keyTypes } from "../../../../models/keys/header.ts";
-import { findHeader } from "../../../../models/keys/keys.ts";
+import { keyTypeFromHeader, keyTypeCodes } from "../../../../models/keys/header.ts";
+import { findLiveKeyHeader } from "../../../../models/keys/keys.ts";
 import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import { redeliverPending, deliverNewEntries } from "../../../../models/keys/streams/deliveries.ts";
-import { highestId, lowestId } from "../../../../models/keys/streams/stream-id.ts";
+import { highestStreamId, lowestStreamId } from "../../../../models/keys/streams/stream-id.ts";
 import { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
 import type { RespClient } from "../../command.ts";
@@ -34,7 +34,7 @@ import {
 const WAITED_COUNT = 1_000;
 /** The number of arguments of each option. */
 const optionArguments = new Map(Object.entries({ BLOCK: 1, COUNT: 1, GROUP: 2, NOACK: 0 }));
-const type = keyTypes.stream;
+const type = keyTypeCodes.stream;
 
 const errors = {
   timeout: "ERR timeout is not an integer or out of range",
@@ -150,7 +150,7 @@ function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) 
     const stream = readStream(client, key);
     if (isKeyword(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
     const after = isKeyword(args[at], "$")
-      ? (stream?.state.lastId ?? lowestId)
+      ? (stream?.state.lastId ?? lowestStreamId)
       : streamIdAt(args, at);
     return { key, after, entries: stream?.after(after, count || Infinity, limit) ?? [] };
   });
@@ -161,7 +161,7 @@ function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) 
     type,
     timeoutMs,
     attempt: (key) => {
-      const after = reads.find((read) => read.key === key)?.after ?? highestId;
+      const after = reads.find((read) => read.key === key)?.after ?? highestStreamId;
       const entries = readStream(client, key)?.after(after, count || WAITED_COUNT) ?? [];
       return entries.length === 0 ? undefined : [{ key, entries }];
     },
@@ -191,8 +191,8 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
         " in XREADGROUP with GROUP option",
       );
       if (isKeyword(args[at], "$")) throw new ReplyError(errors.lastInGroup);
-      const after = isKeyword(args[at], ">") ? highestId : streamIdAt(args, at);
-      if (after !== highestId)
+      const after = isKeyword(args[at], ">") ? highestStreamId : streamIdAt(args, at);
+      if (after !== highestStreamId)
         return { key, entries: redeliverPending(tx, group, { ...read, after }) };
       const entries = deliverNewEntries(tx, group, read);
       return entries.length === 0 ? [] : { key, entries };
@@ -219,8 +219,9 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
 }
 
 function requireStream({ session }: RespClient, key: Key): void {
-  const header = findHeader(session.view(), session.keys(), key);
-  if (header === undefined || headerType(header) !== type) throw new ReplyError(errors.keyRemoved);
+  const header = findLiveKeyHeader(session.view(), session.keys(), key);
+  if (header === undefined || keyTypeFromHeader(header) !== type)
+    throw new ReplyError(errors.keyRemoved);
 }
 
 function writeFound(reply: ReplyWriter, found: Found = []): void {

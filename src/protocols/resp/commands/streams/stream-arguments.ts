@@ -3,13 +3,13 @@ import type { Key } from "../../../../base/key.ts";
 import { parseInt64 } from "../../../../models/keys/numbers.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
-  adjacentId,
-  highestId,
-  highestIdPart,
-  idText,
-  lowestId,
-  lowestIdPart,
-  parseId,
+  adjacentStreamId,
+  highestStreamId,
+  highestStreamIdHalf,
+  formatStreamId,
+  lowestStreamId,
+  lowestStreamIdHalf,
+  parseStreamId,
 } from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
 import { Stream } from "../../../../models/keys/streams/stream.ts";
@@ -25,7 +25,7 @@ export function throwInvalidStreamId(): never {
 }
 
 export function streamIdAt(args: readonly Buffer[], at: number): StreamId {
-  return parseId(keyAt(args, at)) ?? throwInvalidStreamId();
+  return parseStreamId(keyAt(args, at)) ?? throwInvalidStreamId();
 }
 
 export function streamIdsFrom(args: readonly Buffer[], from: number): StreamId[] {
@@ -33,18 +33,18 @@ export function streamIdsFrom(args: readonly Buffer[], from: number): StreamId[]
 }
 
 /** Parses a stream id, "-" for the lowest id, or "+" for the highest id. */
-export function parseIdOrExtreme(text: string, sequence = lowestIdPart): StreamId {
-  if (text === "-") return lowestId;
-  return text === "+" ? highestId : (parseId(text, sequence) ?? throwInvalidStreamId());
+export function parseIdOrExtreme(text: string, sequence = lowestStreamIdHalf): StreamId {
+  if (text === "-") return lowestStreamId;
+  return text === "+" ? highestStreamId : (parseStreamId(text, sequence) ?? throwInvalidStreamId());
 }
 
 /** Parses a range bound into an inclusive id. A leading "(" makes the given id exclusive. */
 export function rangeBoundAt(args: readonly Buffer[], at: number, side: "start" | "end"): StreamId {
   const text = keyAt(args, at);
-  const sequence = side === "start" ? lowestIdPart : highestIdPart;
+  const sequence = side === "start" ? lowestStreamIdHalf : highestStreamIdHalf;
   if (!text.startsWith("(")) return parseIdOrExtreme(text, sequence);
-  const id = adjacentId(
-    parseId(text.slice(1), sequence) ?? throwInvalidStreamId(),
+  const id = adjacentStreamId(
+    parseStreamId(text.slice(1), sequence) ?? throwInvalidStreamId(),
     side === "start" ? 1 : -1,
   );
   if (id === undefined) throw new ReplyError(`ERR invalid ${side} ID for the interval`);
@@ -92,14 +92,14 @@ export function requireGroup(stream: Stream, args: readonly Buffer[]): ConsumerG
 }
 
 export function streamEntryReply(entry: StreamEntry | undefined): ReplyValue {
-  return entry && [idText(entry.id), entry.fields];
+  return entry && [formatStreamId(entry.id), entry.fields];
 }
 
 export function writeStreamEntries(reply: ReplyWriter, entries: readonly StreamEntry[]): void {
   reply.array(entries.length);
   for (const { id, fields } of entries) {
     reply.array(2);
-    reply.binary(idText(id));
+    reply.binary(formatStreamId(id));
     if (fields === undefined) reply.nullArray();
     else reply.value(fields);
   }
